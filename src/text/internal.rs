@@ -1,4 +1,5 @@
-//! Reads `[cluster]` in one way for scenarios, simulations and nodes. Nothing here is an API.
+//! Helpers that parse the table `[cluster]` in the same way in scenario, simulation and node files.
+//! They are for Dynamo's other crates, and are not a public API.
 
 use dynamo_protocol::internal::plain;
 use dynamo_protocol::names::Problem;
@@ -8,21 +9,25 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use toml::de::{DeTable, DeValue};
 
-/// Like [`crate::read`], but a bare CR becomes LF, so that no comment hides the next line.
-/// Do not use it for a file in which a CR can be data, such as a password.
+/// Like [`crate::read`], but replaces each carriage return (CR) that is not part of CRLF by a line
+/// feed. Otherwise a comment that ends with a CR would also swallow the next line.
+///
+/// Do not use this function for a file in which a CR can be data, such as a password.
 pub fn read_lines(path: &Path, most: u64) -> anyhow::Result<String> {
     let text = crate::read(path, most)?;
     Ok(Vec::from_iter(text.split("\r\n").map(|part| part.replace('\r', "\n"))).join("\r\n"))
 }
 
-/// Rewrites the ordinary spellings in a table: capitals and `_` in its keys, and each single value
-/// with `rewrite`, which gets the value's key. Everything keeps its position, for errors.
+/// Converts common alternative spellings in a TOML table to the standard ones, recursively. Keys
+/// become lower case, with `-` in place of `_`. Each scalar value is passed to `rewrite`, together
+/// with its key. Source positions are kept, so that errors still point to the right line.
 pub fn normalise(table: &mut DeTable<'_>, rewrite: fn(&str, &mut DeValue<'_>)) {
     let names = Vec::from_iter(table.keys().map(|key| plain(key.get_ref())));
     for (mut key, mut value) in std::mem::take(table) {
         let name = plain(key.get_ref());
         descend(&name, value.get_mut(), rewrite);
-        // Two spellings of one key stay as they are, so that the parser refuses one.
+        // If the table has one key in two spellings, rename neither. The parser then reports the
+        // non-standard one, instead of one value silently replacing the other.
         if names.iter().filter(|it| **it == name).count() == 1 {
             *key.get_mut() = name.into();
         }
@@ -40,12 +45,15 @@ fn descend(key: &str, value: &mut DeValue<'_>, rewrite: fn(&str, &mut DeValue<'_
     }
 }
 
-/// Rewrites a value of `[cluster]`: capitals, `_` for `-`, `true` for `"on"`, and a number in quotes.
+/// Converts a value of the table `[cluster]` to its standard spelling. Text becomes lower case,
+/// with `-` in place of `_`. `true` and `false` become `"on"` and `"off"` if the setting takes
+/// those, and a quoted integer becomes a number.
 pub fn normalise_setting(key: &str, value: &mut DeValue<'_>) {
     let takes =
         |name| SETTINGS.iter().any(|it| it.key == key && it.names.iter().any(|it| it.0 == name));
     match value {
-        // These texts are the user's own, and identify the cluster.
+        // Leave the cluster's name and its zone names unchanged. The user chooses them freely, and
+        // they are part of the cluster's identity.
         _ if matches!(key, "name" | "zones") => {}
         DeValue::Boolean(is_on) if takes(switch(*is_on)) => {
             *value = DeValue::String(switch(*is_on).into())
@@ -56,7 +64,8 @@ pub fn normalise_setting(key: &str, value: &mut DeValue<'_>) {
     }
 }
 
-/// Removes the quotes around a number or a truth value.
+/// If `value` is a string that contains a number or a boolean, such as `"3"`, replaces it by that
+/// number or boolean.
 pub fn unquote(value: &mut DeValue<'_>) {
     if let DeValue::String(Cow::Borrowed(text)) = value
         && let Ok(bare) = DeValue::parse(text).map(toml::Spanned::into_inner)
@@ -66,15 +75,16 @@ pub fn unquote(value: &mut DeValue<'_>) {
     }
 }
 
-/// A sentence for each zone that differs from an earlier one only in capitals, spaces or punctuation.
-/// The names must stay as they are, because they place the keys of a running cluster.
+/// Returns a warning for each zone name that differs from an earlier one only in case, spaces or
+/// punctuation. Such names are not merged automatically, because zone names decide where the keys
+/// of a running cluster are placed.
 pub fn similar_zones<'a>(zones: impl IntoIterator<Item = &'a String>) -> Vec<String> {
     let mut spellings = BTreeMap::<_, Vec<_>>::new();
     let mut sentences = Vec::new();
     for zone in zones {
         let mut letters = zone.to_lowercase();
         letters.retain(char::is_alphanumeric);
-        // `1-11` is not like `11-1`.
+        // Also compare the groups of digits, so that `1-11` and `11-1` do not count as similar.
         let numbers =
             zone.split(|letter: char| !letter.is_numeric()).filter(|digits| !digits.is_empty());
         let known = spellings.entry((letters, Vec::from_iter(numbers))).or_default();
@@ -86,12 +96,12 @@ pub fn similar_zones<'a>(zones: impl IntoIterator<Item = &'a String>) -> Vec<Str
     sentences
 }
 
-/// The name that `true` or `false` stands for.
+/// Returns the value of an on/off setting for a boolean: `"on"` or `"off"`.
 pub fn switch(is_on: bool) -> &'static str {
     if is_on { "on" } else { "off" }
 }
 
-/// Converts a value for `Settings::read`.
+/// Converts a TOML value into the form that `Settings::read` takes.
 pub fn given(value: &DeValue<'_>) -> Given {
     match value {
         DeValue::String(text) => Given::Text(text.clone().into_owned()),
@@ -103,7 +113,8 @@ pub fn given(value: &DeValue<'_>) -> Given {
     }
 }
 
-/// Explains a syntax error at `offset`, if its line has a character that only looks like a plain one.
+/// Tries to explain a syntax error at the byte `offset` of `text`. Returns an explanation if that
+/// line has a Unicode character that looks like an ASCII one, such as a curly quote.
 pub fn look_alike_at(text: &str, offset: usize) -> Option<Problem> {
     let line = text.get(..offset).and_then(|it| it.rfind('\n')).map_or(0, |it| it + 1);
     let first = |from: usize| {
@@ -113,7 +124,8 @@ pub fn look_alike_at(text: &str, offset: usize) -> Option<Problem> {
     Some(Problem::new(format!("the line has {name}"), "replace it by the plain character"))
 }
 
-/// Names a character that word processors and web pages put in place of a plain one.
+/// If `character` is one that word processors and web pages substitute for an ASCII character,
+/// returns its description for an error message.
 fn look_alike(character: char) -> Option<&'static str> {
     match character {
         '\u{a0}' | '\u{202f}' => Some("a no-break space"),

@@ -1,7 +1,9 @@
-//! A scenario's text beside its verdicts. The text can be edited, and the link then carries it.
+//! The editor page, which shows a scenario's text beside its verdicts. When the user edits the
+//! text, the page's URL stores the new text.
 //!
-//! The page asks for the verdicts in rounds, each of which searches more states. So a quick verdict
-//! does not wait for a slow one, although an engine gives one answer to each query.
+//! The engine gives only one answer to each query. So the page asks for the verdicts in rounds,
+//! each of which searches more states than the last. A verdict that is found quickly is then shown
+//! without waiting for the slow ones.
 
 use crate::scenarios::{bounded, delay_links, find, is_topic, reaching, run_link, suite};
 use crate::{Query, Refusal, Work, homework, run};
@@ -15,12 +17,14 @@ use dynamo_models::scenario::{Scenario, ScenarioError};
 use dynamo_models::search::Progress;
 use maud::{Markup, html};
 
-/// The first round is interrupted after this many states.
+/// The number of states after which the first round of the search is interrupted.
 const FIRST_STATES: u64 = 10_000;
-/// Each round starts again, with this many times the states of the round before it.
+/// The factor by which the number of states grows from one round to the next. Each round searches
+/// from the beginning again.
 const GROWTH: u64 = 4;
 
-/// The text that the editor shows for `query`.
+/// Returns the scenario text that the editor shows: the field `text` of `query`, or else the text
+/// of the built-in scenario that its field `scenario` names.
 pub(crate) fn text(query: &Query) -> Result<String, Refusal> {
     if query.has("text") {
         return Ok(query.get("text").unwrap_or_default().into());
@@ -32,7 +36,8 @@ pub(crate) fn text(query: &Query) -> Result<String, Refusal> {
     }
 }
 
-/// The verdicts are a placeholder, which the page's script fills in when the search ends.
+/// Renders the editor page. In place of the verdicts it has a placeholder, for which the page's
+/// script requests the content separately.
 pub(crate) fn page(query: &Query) -> Result<Markup, Refusal> {
     let query = &match query.has("scenario") || query.has("text") {
         true => query.ask("check"),
@@ -62,7 +67,8 @@ pub(crate) fn page(query: &Query) -> Result<Markup, Refusal> {
                 (homework::choices(query, &text))
                 div.sheet {
                     pre.lines aria-hidden="true" {}
-                    // HTML drops a line break at the start.
+                    // An HTML parser drops the first line break in a `textarea`. Add one, so that a
+                    // text that starts with an empty line keeps it.
                     textarea #text name="text" spellcheck="false" wrap="off" { "\n" (text) }
                 }
                 label.small for="text" { "Edit the scenario, and it is checked again. The address has your text." }
@@ -73,7 +79,8 @@ pub(crate) fn page(query: &Query) -> Result<Markup, Refusal> {
     })
 }
 
-/// Renders the status of a search, and a button that ends it and shows `known`.
+/// Renders the `status` of a running search, with a Stop button. If the user presses the button,
+/// the page shows `known`, the results so far.
 pub(crate) fn searching(status: &str, known: Markup) -> Markup {
     html! {
         p.searching { button type="button" data-stop { "Stop" } " " span.waiting { (status) } }
@@ -92,12 +99,15 @@ fn mistake(text: &str, error: &ScenarioError) -> Markup {
     }
 }
 
-/// With the field `states`, this is one round, and the answer may ask for the next one.
+/// Checks the scenario of `query`, and renders its verdicts. If the query has the field `states`,
+/// the search is interrupted after that many states. The result then shows the verdicts so far, and
+/// makes the page request the next round with more states.
 pub(crate) fn verdicts(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusal> {
     let scenario = bounded(Scenario::parse(&text(query)?, "the text")?, query)?;
     let (round, mut is_cut) = (query.parsed::<u64>("states")?, false);
-    // A limit on states would change the choice of searches. With an interruption, the last round has
-    // the runs of `dynamo check`.
+    // End the round through the progress callback, not through a limit on states. A limit would
+    // change which searches the checker chooses, so the last round could find different runs than
+    // `dynamo check`.
     let mut goes_on = |progress: &Progress| {
         is_cut |= round.is_some_and(|states| progress.unique > states);
         (work.report)(progress) && !is_cut
@@ -129,7 +139,7 @@ pub(crate) fn verdicts(query: &Query, work: &mut Work<'_>) -> Result<Markup, Ref
     })
 }
 
-/// The address of a verdict's run.
+/// Returns the link to the page that shows the counterexample or example run of `verdict`.
 fn link(query: &Query, verdict: &Conclusion) -> Option<Query> {
     match &verdict.mechanisms()[..] {
         [] => run::link(&run_link(query), verdict),
@@ -164,14 +174,16 @@ fn result(query: &Query, scenario: &Scenario, report: &Report, all: &[Conclusion
     }
 }
 
-/// Renders verdicts with their caveats. `link` gives the address of a verdict's run.
+/// Renders a list of verdicts, followed by their caveats. `link` returns the link to the run that
+/// belongs to a verdict.
 pub(crate) fn list(
     all: &[Conclusion],
     scenario: &Scenario,
     link: &dyn Fn(&Conclusion) -> Option<Query>,
 ) -> Markup {
     let class = |it: &Conclusion| match it.is_good() {
-        // The answer to a question about an outcome is neither good nor bad news.
+        // Use a neutral style if the user only asked whether an outcome is possible. Neither answer
+        // is good or bad then.
         Some(_) if it.is_question_of(scenario) && it.property().is_none() => "asked",
         Some(true) => "kept",
         Some(false) => "broken",

@@ -1,4 +1,5 @@
-//! The editor's first text, and the five choices of N, R and W from the lecture's homework.
+//! The scenario that the editor shows at first, and links that set its N, R and W to one of five
+//! combinations. The combinations come from a homework exercise in a lecture on Dynamo.
 
 use crate::Query;
 use maud::{Markup, html};
@@ -45,7 +46,8 @@ struct Quorums {
     w: Spanned<Value>,
 }
 
-/// Replaces the values of N, R and W, and keeps the rest of the text as it was typed.
+/// Returns the scenario `text` with N, R and W set to `values`, and everything else exactly as it
+/// was typed. Returns `None` if `text` is not valid TOML with all three settings.
 fn with_quorums(text: &str, values: [u8; 3]) -> Option<String> {
     let Quorums { n, r, w } = toml::from_str::<File>(text).ok()?.cluster;
     let mut edits = Vec::from_iter([n.span(), r.span(), w.span()].into_iter().zip(values));
@@ -57,7 +59,8 @@ fn with_quorums(text: &str, values: [u8; 3]) -> Option<String> {
     Some(text)
 }
 
-/// Renders a link for each choice. A choice has no link if `text` has no N, R and W to replace.
+/// Renders a link for each combination in `CHOICES`, which opens `text` with that N, R and W. The
+/// links are disabled if `text` has no N, R and W to replace.
 pub(crate) fn choices(query: &Query, text: &str) -> Markup {
     let link = |text| query.ask("check").without(&["scenario"]).with("text", text);
     html! {

@@ -23,7 +23,8 @@ const COLUMNS: [(Promise, &str); 7] = [
     (Promise::Converges, "Copies become equal without anti-entropy"),
 ];
 
-/// Reports with the former names of their sections. Saved links to these names keep working.
+/// Each entry has a report's name, and the names of former reports that are now sections of it.
+/// This table keeps saved links to the former names working.
 const FORMER_NAMES: [(&str, &[&str]); 9] = [
     ("audit", &["replay", "histories"]),
     ("checker", &["build", "large", "workers"]),

@@ -55,25 +55,28 @@ pub(crate) fn find(name: &str) -> Result<&'static Scenario, Refusal> {
     found.ok_or_else(|| Refusal::new(format!("There is no scenario called {name:?}.")))
 }
 
-/// Whether `name` is also that of a folder of the suite.
+/// Whether `name` is the name of a folder (a topic) in the built-in suite of scenarios.
 pub(crate) fn is_topic(name: &str) -> bool {
     SCENARIOS.iter().any(|(topic, ..)| *topic == name)
 }
 
-/// Applies the field `delays` of `query` to a scenario.
+/// Returns `scenario` with the bound on delays that the field `delays` of `query` gives. Without
+/// that field, the scenario is unchanged.
 pub(crate) fn bounded(mut scenario: Scenario, query: &Query) -> Result<Scenario, Refusal> {
     query.parsed("delays")?.map_or(Ok(()), |delays| scenario.set_delays(delays))?;
     Ok(scenario)
 }
 
-/// The link to the runs of the scenario that `query` names, with its bound on delays.
+/// Returns a link to the player for the scenario that `query` names. The link keeps the query's
+/// bound on delays, if it has one.
 pub(crate) fn run_link(query: &Query) -> Query {
     let fields =
         ["scenario", "text", "delays"].into_iter().filter_map(|it| Some((it, query.get(it)?)));
     fields.fold(Query::new("run"), |link, (field, value)| link.with(field, value))
 }
 
-/// Renders links that repeat the search of `query` with a bound on delays.
+/// Renders three links that repeat the search of `query`, limited to runs with at most 1, 2 or 3
+/// delays.
 pub(crate) fn delay_links(query: &Query) -> Markup {
     html! {
         p.small {

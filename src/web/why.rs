@@ -1,4 +1,5 @@
-//! The reasons for the verdicts of a scenario, as `dynamo check --why` prints them.
+//! The page that explains a scenario's verdicts, like `dynamo check --why`. It tries single changes
+//! to the scenario, and lists those that reverse a verdict.
 
 use crate::check::{searching, text};
 use crate::scenarios::{bounded, run_link};
@@ -11,7 +12,8 @@ use dynamo_models::search::Limits;
 use dynamo_models::why::Reason;
 use maud::{Markup, html};
 
-/// The reasons are a placeholder, which the page's script fills in.
+/// Renders the page with a placeholder for the explanations. The page's script requests them
+/// separately (see `reasons`), because they need searches.
 pub(crate) fn page(query: &Query) -> Result<Markup, Refusal> {
     Ok(html! {
         h1 { "Why: " (scenario(query)?.title) }
@@ -49,13 +51,15 @@ fn scenario(query: &Query) -> Result<Scenario, Refusal> {
     bounded(Scenario::parse(&text(query)?, "the text")?, query)
 }
 
-/// The address of the run that a removed protection allows.
+/// Returns the link to the run that becomes possible with the change that `reason` describes.
+/// Returns `None` if the reason has no such run.
 fn link(query: &Query, reason: &Reason) -> Option<Query> {
     reason.run.as_ref()?;
     Some(run_link(query).with("with", &reason.choice).with("goal", &reason.goal))
 }
 
-/// `scenario` with `choice`, and with `goal` as its only question.
+/// Returns a variant of `scenario` with the single change `choice`, such as `w=1`. The variant
+/// checks only `goal`, which names a property or an entry of `[outcomes]`.
 pub(crate) fn neighbour(
     scenario: &Scenario,
     choice: &str,

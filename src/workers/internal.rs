@@ -1,9 +1,10 @@
-//! For Dynamo's other crates. Nothing here is offered to users.
+//! Functions for Dynamo's other crates. They are not a public API.
 
 use crate::Timely;
 use std::time::Instant;
 
-/// Tells the worker when the time limit of its searches ends. It then stops waiting for a silent worker.
+/// Tells this worker when the time limit of its searches expires. Shortly after that time, it stops
+/// waiting for other workers that do not respond.
 pub fn set_deadline(team: &mut Timely, deadline: Option<Instant>) {
     team.deadline = deadline;
 }

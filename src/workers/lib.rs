@@ -44,7 +44,7 @@ pub struct Timely {
     size: usize,
     /// The running dataflow. It becomes `None` when the connection to any worker is lost.
     dataflow: Option<Dataflow>,
-    /// The end of the time limit of the search, if it has one.
+    /// The time at which the search's time limit expires, if it has one.
     deadline: Option<Instant>,
 }
 
@@ -61,8 +61,9 @@ struct Dataflow {
 /// How often a waiting worker checks for broken connections.
 const LOOK_EVERY: Option<Duration> = Some(Duration::from_secs(1));
 
-/// After the deadline, a worker that keeps the others waiting for this long counts as lost. The kernel of
-/// a frozen process keeps its connections alive, so nothing else would end the wait.
+/// How long to wait for another worker once the deadline has passed. After that, the worker counts
+/// as lost. This timeout is needed for a frozen process: its kernel keeps the TCP connections open,
+/// so the wait would never end.
 const LAST_WAIT: Duration = Duration::from_secs(15);
 
 impl Timely {
@@ -144,7 +145,9 @@ impl Team for Timely {
 }
 
 impl Dataflow {
-    /// Sends one parcel to each worker. Returns the parcels of this round that arrive before `end`.
+    /// Sends one parcel to each worker, and waits for the parcels that all workers send to this one
+    /// in the same round. Returns them ordered by sender. If the time `end` comes first, some
+    /// parcels are missing from the result.
     fn exchange(
         &mut self,
         from: usize,

@@ -69,7 +69,8 @@ pub(crate) fn page(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusal
     })
 }
 
-/// The link to the run of `verdict`, which is on the scenario that `query` names.
+/// Returns the link that shows the run of `verdict` in the player. `query` must name the scenario
+/// that the verdict is about. Returns `None` if the verdict has no run.
 pub(crate) fn link(query: &Query, verdict: &Conclusion) -> Option<Query> {
     World::read(query).ok()?.link_of(verdict)
 }
@@ -93,7 +94,8 @@ pub(crate) fn no_return(query: &Query) -> Result<Markup, Refusal> {
     })
 }
 
-/// Renders the verdicts on the runs that continue the run in `query`.
+/// Checks all continuations of the run in `query`, and renders the verdicts. They tell the user
+/// what can still go wrong from this point.
 pub(crate) fn ahead(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusal> {
     let world = World::read(query)?;
     let run = world.replay(query)?;

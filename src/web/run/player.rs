@@ -81,7 +81,8 @@ pub(super) fn player(world: &World, run: &Trace, query: &Query) -> Markup {
     }
 }
 
-/// Renders the settings, the verdict and its cause, with a button for each step of the cause.
+/// Renders the caption of a run: the cluster's settings, the verdict, and an explanation of its
+/// cause. Each step that the explanation mentions gets a button that jumps to it.
 fn caption(world: &World, run: &Trace) -> Markup {
     html! {
         div.caption {
@@ -127,7 +128,7 @@ fn headings(world: &World, run: &Trace) -> (&'static str, String) {
     }
 }
 
-/// Renders the link to the scenario's text and verdicts.
+/// Renders a link to the editor page, which shows the scenario's text and all its verdicts.
 pub(super) fn edit(world: &World) -> Markup {
     html! { a href={ "#" (world.editor()) } { "Edit the scenario, and see all verdicts" } }
 }

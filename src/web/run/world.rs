@@ -2,8 +2,9 @@
 //! should violate, or which protocol mechanisms it should show. It also lists the run's steps:
 //! `steps=0.3.1` takes the first of the possible actions, then the fourth, then the second.
 //!
-//! The fields `text` and `scenario` always have the user's question. If the run is of one case of it,
-//! such as one choice of the nodes that are down, the field `case` has the text of that case.
+//! The fields `text` and `scenario` always identify the scenario as the user wrote it. The checker
+//! may split that scenario into cases, such as one for each choice of the nodes that are down. If
+//! the run belongs to such a case, the field `case` has the scenario text of that case.
 //!
 //! In a different version of the protocol, the same numbers may select different actions. To detect
 //! that, a link has a checksum (the field `seal`) of all node states at the end of the run.
@@ -24,7 +25,8 @@ pub(super) struct World {
     pub(super) scenario: Scenario,
     /// The property that is checked first; the scenario may list others.
     pub(super) property: Option<Property>,
-    /// The line of `[outcomes]` that the run was found for.
+    /// If the run is an example of an entry in the scenario's table `[outcomes]`, the index of that
+    /// entry.
     pub(super) outcome: Option<usize>,
     /// The mechanisms that must occur in the run. Used when the page shows an example run instead
     /// of a counterexample.
@@ -60,13 +62,15 @@ impl World {
         World { reaches, link, ..self }
     }
 
-    /// Wraps a scenario of which the user has no text. Its link carries a generated one.
+    /// Creates a `World` for a scenario that the user did not write. Its link contains TOML text
+    /// that is generated from the scenario.
     pub(super) fn of_text(scenario: Scenario, property: Option<Property>) -> World {
         let link = Query::new("run").with("text", scenario.to_bare_toml());
         World::new(link, scenario, property, Origin::Text)
     }
 
-    /// Returns the scenario of the run that a query names.
+    /// Reads the scenario of a run from `query`. If the query has the fields `steps` and `case`,
+    /// the result is that case of the scenario.
     pub(super) fn read(query: &Query) -> Result<World, Refusal> {
         let mut world = World::question(query)?;
         if let Some(case) = query.get("case").filter(|_| query.has("steps")) {
@@ -88,7 +92,8 @@ impl World {
         World { outcome, link, ..self }
     }
 
-    /// The link to the editor with the user's question.
+    /// Returns the link that opens this scenario in the editor. If the user wrote or chose the
+    /// scenario, the editor shows that original, not the case that this run belongs to.
     pub(super) fn editor(&self) -> Query {
         match self.from {
             Origin::Suite | Origin::Text => scenarios::run_link(&self.link).ask("check"),
@@ -96,17 +101,20 @@ impl World {
         }
     }
 
-    /// The link to the run of `verdict`.
+    /// Returns the link that shows the run of `verdict`, or `None` if the verdict has no run.
     pub(super) fn link_of(self, verdict: &Conclusion) -> Option<Query> {
         let found = verdict.run.as_ref()?;
         let world = self.of_run(found).about(verdict.outcome_line());
-        // The search may have used symmetry, which gives the actions other indexes.
+        // Replay the run in the model that the link will use. The search may have used symmetry
+        // reduction, and then the same actions have different indexes in its model.
         let model = model_for(&world.scenario, world.property).ok()?;
         let run = Trace::new(&model, world.property, &actions_after_setup(found));
         Some(world.link_to(&run, &places(&run)))
     }
 
-    /// The fields `with` and `goal` select a neighbour of `scenario`. The editor keeps the original.
+    /// Creates the `World` for a scenario that the user wrote or chose from the suite. If `query`
+    /// has the fields `with` and `goal`, the run uses a variant of `scenario` with one change (see
+    /// `why.rs`). The link to the editor still opens the unchanged scenario.
     fn written(query: &Query, scenario: Scenario, from: Origin) -> Result<World, Refusal> {
         let (mut scenario, mut link) =
             (scenarios::bounded(scenario, query)?, scenarios::run_link(query));
@@ -204,8 +212,11 @@ impl World {
     }
 
     /// Searches for a shortest run that violates the guarantee, or in which the wanted protocol
-    /// mechanisms occur. Also returns the scenario of that run, because a guarantee may be checked
-    /// in several scenarios, and the verdicts if there is no run.
+    /// mechanisms occur. Returns three things:
+    ///
+    /// - The scenario of that run, because a guarantee may be checked in several scenarios.
+    /// - The result of the search.
+    /// - The verdicts to show if no run was found.
     pub(super) fn search(
         self,
         work: &mut Work<'_>,
@@ -218,7 +229,8 @@ impl World {
                 (true, property) => finder.counterexample(&self.scenario, property)?,
             };
             if matches!(found, Found::Holds) && self.reaches.is_empty() {
-                // What holds says little if a mechanism of `reaches` never occurs.
+                // No violation exists. Also check that each mechanism in `reaches` can occur,
+                // because "holds" means little if the scenario never exercises them.
                 for mechanism in &self.scenario.reaches {
                     finder.example(&self.scenario, &[*mechanism])?;
                 }
@@ -236,8 +248,9 @@ impl World {
         Ok((World::read(&self.link.with("world", place))?, found, Vec::new()))
     }
 
-    /// A search may change the scenario to move the key, skew the clocks or check disks. The link must then
-    /// contain the text of the changed scenario.
+    /// Adapts this `World` to a `run` that a search has found. The search may have changed the
+    /// scenario, to move the key, skew the clocks or check disks. The link must then contain the
+    /// text of the changed scenario, or the run could not be replayed.
     fn of_run(self, run: &Trace) -> World {
         let its = run.model.scenario();
         let is_same = its.clients == self.scenario.clients && its.faults == self.scenario.faults;
