@@ -1,4 +1,5 @@
-//! Asks for outcomes, follows advice and reads counterexamples, as a user does.
+//! Tests the command line as a user would use it: asks whether outcomes are possible, follows the
+//! printed advice, and reads counterexamples.
 
 #![cfg(feature = "lab")]
 

@@ -1,4 +1,5 @@
-//! Nodes that are down, ordinary spellings, and the words of an answer.
+//! Tests how users put questions to the checker: scenarios with nodes that are down
+//! (`faults.down`), alternative spellings in the input, and the wording of the answers.
 #![cfg(feature = "lab")]
 
 use crate::stories::{check, is_possible, parse};
@@ -40,7 +41,8 @@ fn a_put_survives_one_of_seven_nodes_down_but_not_two() {
     assert!(is_possible(SEVEN, "put k", anywhere, "c0.1 = failed"));
 }
 
-/// The expected answers come from counting the running replicas.
+/// Compares the checker with simple arithmetic: a put can fail exactly if fewer than W of the nodes
+/// that may store it are running.
 #[test]
 fn a_put_fails_exactly_if_too_few_replicas_can_be_left() {
     for (quorum, replicas) in [("strict", 3), ("sloppy", 4)] {
@@ -327,7 +329,8 @@ fn the_path_of_the_readme_answers_what_was_asked() {
     assert!(text.contains("cluster of 7 nodes") && !text.contains("3 nodes"), "{text}");
 }
 
-/// Each key has one owner in each zone.
+/// With three zones and N=3, each key has one owner in each zone. So two nodes of the same zone are
+/// never both owners of a key.
 #[test]
 fn a_put_survives_two_nodes_down_only_within_one_zone() {
     let cluster =
@@ -351,7 +354,8 @@ fn a_smaller_cluster_keeps_the_nodes_of_down_and_n_that_run() {
 
 #[test]
 fn the_cause_of_unavailability_needs_no_long_search() {
-    // With `[membership]`, a probe searches all its retries.
+    // With `[membership]`, finding the failed nodes that block a request needs a long search
+    // through all retries. The explanation must give up, and use a general wording instead.
     for (rest, words) in [("", "With n0 down,"), ("[membership]", "For some choice")] {
         let cluster = "nodes = 7, n = 3, r = 1, w = 3, quorum = 'strict'";
         let model = ClusterModel::new(&parse(cluster, "put k", rest).unwrap()).unwrap();

@@ -1,4 +1,5 @@
-//! `dynamo audit` says "holds" only if it has judged every answer.
+//! Tests that `dynamo audit` reports "holds" only if it could check every answer to a client.
+//! Skewed clocks and incomplete journals must not hide a violation.
 #![cfg(feature = "lab")]
 
 use crate::audit::{audit, journal_of, segments};
@@ -26,7 +27,8 @@ fn regular(folder: &Path) -> String {
     regular.and_then(|it| it["verdict"].as_str()).unwrap_or("no verdict").into()
 }
 
-/// A segment as a node would have written it whose clock is ahead by `micros`.
+/// Returns a copy of the journal file `segment` with `micros` added to every timestamp, as if the
+/// node's clock had been ahead by that much.
 fn skewed(segment: &[u8], micros: i64) -> Vec<u8> {
     let mut bytes = segment.to_vec();
     let (mut rest, mut frames) = (&mut bytes[dynamo_journal::format::MAGIC.len()..], 0);
@@ -35,7 +37,7 @@ fn skewed(segment: &[u8], micros: i64) -> Vec<u8> {
         (content, rest) =
             tail.split_at_mut(u32::from_le_bytes(*head.first_chunk().unwrap()) as usize);
         frames += 1;
-        // The header and the checkpoint have no time.
+        // Skip the first two frames, the header and the checkpoint, because they have no timestamp.
         if frames > 2 {
             let time = content.first_chunk_mut().unwrap();
             *time = (i64::from_le_bytes(*time) + micros).to_le_bytes();
@@ -50,7 +52,8 @@ fn no_skew_makes_a_stale_read_hold() {
     let quiet =
         Settings { anti_entropy: false, read_repair: ReadRepair::Off, ..Settings::new(2, 1, 1) };
     let (mut cluster, folder) = journalled(quiet);
-    // The nodes are never up together, so no message orders the put and the get.
+    // The two nodes are never up together between the put and the get. No message shows which
+    // request came first, so the audit can order them only by the nodes' clocks.
     cluster.stop(1);
     cluster.client(0).put(&"bag".into(), "pears".into(), None).unwrap();
     cluster.stop(0);
@@ -78,7 +81,7 @@ fn no_cut_or_dropped_journal_makes_a_stale_read_hold() {
     let _ = cluster.client(0).get(&"cart".into()).unwrap();
     cluster.stop(1);
     cluster.client(0).put(&"bag".into(), "pears".into(), None).unwrap();
-    // The restart ends the retries of that put.
+    // Restart n0 too, so that it stops resending that put to n1. The next get at n1 is then stale.
     cluster.stop(0);
     (0..2).for_each(|node| cluster.restart(node));
     let _ = cluster.client(1).get(&"bag".into()).unwrap();

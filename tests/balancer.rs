@@ -5,14 +5,17 @@ use dynamo_node::client::{Client, PutError};
 use std::net::{SocketAddr, UdpSocket};
 use std::thread;
 
-/// Datagrams above this size carry a put.
+/// The mock balancer assumes that a datagram larger than this many bytes belongs to a put.
 const PUT_BYTES: usize = 400;
 
-/// Leads the first `pieces` datagrams of puts to n0, and loses n0's answers to them. Leads all later
-/// datagrams to n1, except the small ones if `pings_stay`. An empty datagram stops the balancer.
+/// Runs a mock load balancer that switches nodes in the middle of a put. It forwards the first
+/// `pieces` put datagrams to n0, and drops n0's answers to them. It forwards all later datagrams to
+/// n1. If `pings_stay` is true, small datagrams such as pings keep going to n0. An empty datagram
+/// stops the balancer.
 fn balance(socket: &UdpSocket, cluster: &[SocketAddr], pieces: usize, pings_stay: bool) {
     let (mut buffer, mut client, mut seen) = ([0; 2000], cluster[0], 0);
-    // If n0's pongs must pass, its answer to the put goes to this socket.
+    // With `pings_stay`, n0's answers to pings must reach the client, but its answer to the put
+    // must not. So the put is sent to n0 from this second socket, which is never read.
     let unread = UdpSocket::bind("127.0.0.1:0").unwrap();
     while let Ok((length @ 1.., from)) = socket.recv_from(&mut buffer) {
         let (datagram, is_put) = (&buffer[..length], length > PUT_BYTES);

@@ -1,4 +1,5 @@
-//! The operator's commands end on real nodes while clients write.
+//! Tests on real nodes that operator commands, such as `status --wait` and `export`, finish
+//! although clients keep writing.
 
 use crate::resp::{Line, gateway};
 use crate::support::{Cluster, Running, patient, wait_until};
@@ -11,7 +12,8 @@ use std::process::Stdio;
 
 #[test]
 fn a_cluster_with_a_hot_key_is_whole() {
-    // With W=1 the clients wait for no other node, so some put is always in flight.
+    // With W=1, a put is acknowledged before the other replicas have it. Under this load, some
+    // write is therefore always on its way to them.
     let plan = Plan { cluster: Settings::new(3, 1, 1), ..patient(3) };
     let cluster = Cluster::start_changed(&plan, &|cluster| {
         for config in &mut cluster.configs {
@@ -29,7 +31,8 @@ fn a_cluster_with_a_hot_key_is_whole() {
 #[test]
 fn keys_and_export_do_not_chase_new_keys() {
     let cluster = Cluster::start_plan(&patient(3));
-    // A page of such keys fills the pipe, so the command waits for its reader.
+    // Use keys of 900 bytes, so that one page of output fills the pipe. The command then blocks
+    // until the test reads, and the test can add new keys in the middle of the scan.
     let import = |prefix: String| {
         let line = |key| format!("{{\"key\":\"{prefix}{key:0900}\",\"values\":[\"v\"]}}\n");
         fs::write(cluster.folder().join("in"), String::from_iter((0..300).map(line))).unwrap();

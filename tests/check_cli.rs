@@ -280,7 +280,8 @@ fn memory_is_limited() {
     }
 }
 
-/// The memory that the first try has freed must not count against the second.
+/// A search that reaches the memory limit is tried again with its states on disk. The memory that
+/// the first attempt has freed must not count against the limit of the second.
 #[test]
 #[cfg(target_os = "linux")]
 #[ignore = "slow: `.ci/run slow` runs it"]

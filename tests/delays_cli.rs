@@ -1,4 +1,5 @@
-//! Runs the searches with a bound on delays as a user does.
+//! Tests `--delays` on the command line. The flag limits a search to runs with at most that many
+//! delays, such as late messages.
 
 #![cfg(feature = "lab")]
 
@@ -6,7 +7,8 @@ use crate::support::{dynamo, file, out, command, finish};
 use serde_json::Value;
 use std::process::Command;
 
-/// The coarse form takes no vector clocks, so only the bounded searches can say something of this join.
+/// A scenario in which a node joins. It uses vector clocks, which the checker's coarse abstraction
+/// does not support. So only the searches with a bound on delays can give a result for it.
 const JOIN: &str = r#"format = 1
 title = "A third node joins"
 cluster = { nodes = 3, n = 2, r = 1, w = 2, partitions = 16, versioning = "vector-clock" }
@@ -14,7 +16,8 @@ membership = { founders = 2, operators = [["join 2@0"]] }
 client = [{ steps = ["put k@0", "get k@1"] }]
 "#;
 
-/// Asks `verb` about `regular` in a join. Returns the exit code, the output and the errors.
+/// Runs `dynamo VERB` with `flags` on the scenario `JOIN`, for the property `regular`. Returns the
+/// exit code, the standard output and the standard error.
 fn ask(verb: &str, flags: &str) -> (i32, String, String) {
     let file = file(&format!("{verb}{}.toml", flags.replace(' ', "")), JOIN);
     let (code, output, errors) = finish(command(&format!("{verb} --property regular {flags}")).arg(file));
@@ -94,7 +97,9 @@ fn an_inconclusive_check_shows_its_searches() {
     assert_eq!((code, &last["end"]), (2, &report["limited-by"]));
 }
 
-/// Checks a join with the default settings. The caches of all placements together would need more memory.
+/// Checks a join in a cluster with the default settings, and returns the exit code and the JSON
+/// report. Each placement of the key on the ring has its own search. The memory limit is
+/// deliberately too low to keep the caches of all these searches at once.
 fn default_join(flags: &str) -> (Option<i32>, Value) {
     let join = r#"format = 1
         title = "A fourth node joins"
@@ -106,7 +111,8 @@ fn default_join(flags: &str) -> (Option<i32>, Value) {
     (code, serde_json::from_str(&output).unwrap())
 }
 
-/// For each property, the number of placements that are cleared with one delay.
+/// Returns, for each property in `report`, the number of key placements in which all runs with up
+/// to one delay (or more) were searched without a violation.
 fn with_one_delay(report: &Value) -> Vec<usize> {
     let count = |property: &Value| {
         let placements = property["placements"].as_array().unwrap().iter();
@@ -130,7 +136,8 @@ fn a_quick_check_of_the_default_join_has_one_delay_for_each_property() {
     assert_eq!(with_one_delay(&report).iter().filter(|it| **it >= 3).count(), 12);
 }
 
-/// Checks a file with this `text`, and returns the output without its line breaks.
+/// Writes `text` to a scenario file, and runs `dynamo check` on it. Returns the output with all
+/// whitespace collapsed to single spaces.
 fn answer(name: &str, text: &str, flags: &str) -> String {
     let path = file(&format!("{name}.toml"), text);
     let output = out(&dynamo(&format!("check {} {flags}", path.display())));
@@ -181,7 +188,9 @@ faults = { crashes = 1 }
     assert!(owners.split("->").next().unwrap().contains("n4"), "the key must move: {output}");
 }
 
-/// The walks find this run only because they keep the put away from the nodes that the candidate does.
+/// A *candidate* is a counterexample in the checker's abstraction, and must be confirmed by a real
+/// run. Here, random walks find that run only because they follow the candidate: they do not
+/// deliver a put to nodes that never hold it in the candidate.
 #[test]
 fn walks_that_withhold_a_copy_confirm_a_candidate() {
     let text = r#"format = 1

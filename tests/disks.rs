@@ -77,7 +77,9 @@ fn replace(client: &mut Client, key: &Key, value: &str) {
     client.put(key, Value::from(value), Some(context)).unwrap();
 }
 
-/// Puts a sibling at n0. A restored node answers pings, but refuses puts until it is confirmed.
+/// Puts `value` through n0 without a context, so that it becomes a sibling. Retries while the put
+/// is refused: a restored node answers pings at once, but refuses puts until another member has
+/// confirmed its layout.
 fn put_once_confirmed(cluster: &Cluster, key: &Key, value: &str) {
     wait_until("a confirmed layout", || match cluster.client(0).put(key, value.into(), None) {
         Ok(_) => true,
@@ -161,7 +163,8 @@ fn a_context_from_after_the_backup_of_all_nodes_replaces_no_later_write() {
         copy(&cluster.configs[node].data, &backup(&cluster, node));
     }
     (0..3).for_each(|node| cluster.spawn(node, &[]));
-    // The put needs only two nodes, and a process that is still starting cannot handle SIGTERM.
+    // Wait until all three nodes have started. The put below needs only two, and the third could
+    // not handle the SIGTERM of `stop` while it is still starting.
     (0..3).for_each(|node| assert!(cluster.came_up(node), "{}", cluster.log(node)));
     wait_until("a put", || cluster.client(0).put(&key, Value::from("pears"), None).is_ok());
     let Read::Found { context, .. } = cluster.client(0).get(&key).unwrap() else { panic!() };
@@ -385,7 +388,9 @@ fn a_damaged_object_is_named_counted_and_fetched_again() {
     assert_eq!(cluster.values(0, "cart"), ["milk"]);
 }
 
-/// After a crash, a start rewrites the last file of the log.
+/// After a crash, the next start reads the last log file and writes it again. This test uses
+/// `strace` to corrupt one of those reads. The node must notice that, and must not overwrite the
+/// good data.
 #[test]
 #[ignore = "needs strace"]
 fn installed_strace_falsifies_one_read_and_the_log_stays_sound() {
@@ -395,7 +400,7 @@ fn installed_strace_falsifies_one_read_and_the_log_stays_sound() {
     let files = fs::read_dir(cluster.configs[0].data.join("store")).unwrap();
     let log = files.map(|file| file.unwrap().path()).max().unwrap();
     let mut committed = fs::read(&log).unwrap();
-    // The file ends in reserved space, which the next start uses.
+    // Remove the trailing zeros. They are preallocated space, which the next start may write to.
     while committed.pop_if(|byte| *byte == 0).is_some() {}
     let mut strace = Command::new("strace");
     strace.args(["-fo", "/dev/null", "-e", "inject=pread64:poke_exit=@arg2=deadbeef:when=1", "-P"]);

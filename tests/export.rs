@@ -147,7 +147,8 @@ fn an_export_is_not_resumed_from_a_cluster_that_was_founded_anew() {
 #[test]
 fn an_export_is_resumed_after_a_move_but_not_from_a_restored_copy() {
     let mut cluster = filled(3);
-    // After a change the layout is on the disks, and a copy has the addresses of its original in it.
+    // Change the layout once, so that it is stored on the nodes' disks. A restored copy of the
+    // cluster then still has the original's addresses in its layout.
     cluster.succeeds("admin weight n1 2");
     cluster.succeeds(&format!("admin commit --wait {}", u64::MAX));
     cluster.succeeds("status --wait 60");
@@ -171,7 +172,8 @@ fn an_export_is_resumed_after_a_move_but_not_from_a_restored_copy() {
     cluster.succeeds("export out --resume");
     restart_elsewhere(&mut cluster, &[0, 1, 2]);
     assert!(cluster.exits(64, "export out --resume").contains("a copy of this one"));
-    // Versions up to 0.1.3 wrote no addresses.
+    // Remove the addresses from the file's header, as in an export by version 0.1.3 or earlier.
+    // Such a file must still be resumable.
     let (name, rest) = begun.split_once('@').unwrap();
     fs::write(&file, format!("{name}{}", &rest[rest.find('"').unwrap()..])).unwrap();
     cluster.succeeds("export out --resume");

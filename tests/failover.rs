@@ -48,7 +48,8 @@ impl Mock {
                 }
                 (_, Frame::Request(request)) if !self.1.insert(request.id) => {}
                 (from, Frame::Request(request)) => return Some((from, request)),
-                // A gateway asks for the cluster, and also uses a node that does not say.
+                // The gateway asks each node which cluster it belongs to. The mock can ignore that,
+                // because the gateway also uses nodes that do not answer.
                 (_, Frame::Examine { .. }) => {}
                 other => panic!("{other:?}"),
             }
@@ -97,7 +98,8 @@ impl Mock {
         line
     }
 
-    /// Answers gets until the gateway has ended all earlier connections. Fails if a put arrives.
+    /// Answers gets until the gateway has finished with all earlier client connections. Fails if
+    /// the gateway sends a put meanwhile.
     fn gets_no_put(&mut self, gateway: SocketAddr) {
         let mut line = Line::to(gateway);
         wait_until("the connection ends", || {
@@ -188,7 +190,7 @@ fn a_put_without_an_answer_goes_to_no_second_node() {
 #[test]
 fn a_client_fails_over_between_ipv4_and_ipv6() {
     let Ok(six) = Caller::bind("[::1]:0".parse().unwrap()) else {
-        // The test harness would hide the output of `eprintln!`.
+        // Write to stderr directly, because the test harness would hide the output of `eprintln!`.
         return writeln!(std::io::stderr(), "skipped: this machine has no IPv6").unwrap();
     };
     let mut nodes = [Mock::new(), Mock(six, BTreeSet::new())];
@@ -251,7 +253,9 @@ fn a_client_that_half_closes_at_once_is_served_by_slow_nodes_too() {
     assert_eq!(node.serves(|| line.rest()), "+OK\r\n:1\r\n");
 }
 
-/// The client reads urgent data too, because a proxy may pass it on, or stop at it.
+/// A client closes only its sending side while the node is stalled, and must still get exactly its
+/// replies. The test reads TCP urgent data inline, to check that the gateway sends none: a proxy
+/// may pass such data on as ordinary bytes, or cut off the replies at it.
 #[test]
 fn a_client_that_half_closes_during_a_stall_gets_exactly_its_replies() {
     let mut node = Mock::new();
@@ -275,7 +279,8 @@ fn a_client_that_half_closes_during_a_stall_gets_exactly_its_replies() {
     }
 }
 
-/// A TCP proxy makes a closed connection look half closed.
+/// A client that has closed only its sending side may really be gone, because a TCP proxy makes a
+/// closed connection look half closed. So its delayed `SET` must not replace a newer value.
 #[test]
 fn a_half_closed_set_replaces_no_later_set_of_another_gateway() {
     let mut node = Mock::new();
@@ -393,7 +398,8 @@ fn a_pipeline_overlaps_different_keys_each_put_in_a_session_of_its_own() {
     assert_eq!(line.rest(), "+OK\r\n+OK\r\n$1\r\nv\r\n+OK\r\n+OK\r\n");
 }
 
-/// A relay loses the first request with the value, and the first answer with it.
+/// A relay between client and node drops two datagrams: the first request that contains the value
+/// (the put), and the first answer that contains it (to the get). Both commands must succeed.
 #[test]
 fn a_client_repeats_a_request_whose_datagram_is_lost() {
     let cluster = Cluster::start(1, 1, 1, 1);

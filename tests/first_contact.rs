@@ -1,4 +1,5 @@
-//! A command meets a node that is silent at first.
+//! Tests how commands behave when the first node that they contact does not answer, or answers
+//! late.
 
 use crate::support::{Cluster, Running, patient};
 use dynamo_node::wire::caller::PING_TIMEOUT;

@@ -1,4 +1,5 @@
-//! A newcomer's first commands: they catch a bug, take the natural guess, and answer briefly.
+//! Tests the commands that a new user tries first. They must find a planted bug, accept the flags
+//! that a user would guess, and print short answers.
 #![cfg(feature = "lab")]
 
 use crate::support::{dynamo, dynamo_in, out, printed, refusal};

@@ -1,4 +1,6 @@
-//! Every front end gives the verdicts of the library, for scenarios that together use every key.
+//! Tests that every front end (`check`, `trace`, the Explorer and the web page) shows the same
+//! verdicts as the library. Together, the tested scenarios use every key of the scenario file
+//! format.
 #![cfg(feature = "lab")]
 
 use crate::explore_cli::Page;
@@ -17,10 +19,11 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::LazyLock;
 
-/// The most states of a scenario that is taken from the suite.
+/// Scenarios of the suite that have more states than this are too slow to be used here.
 const MOST_STATES: u64 = 5_000;
 
-/// The files of `tests/verdicts/`, and for each key that they lack the suite's smallest scenario.
+/// Returns the scenario files to test. These are all files in `tests/verdicts/`. For each TOML key
+/// that none of them uses, the smallest suite scenario that uses it is added.
 fn files() -> BTreeSet<PathBuf> {
     let own = fs::read_dir(root().join("tests/verdicts")).unwrap();
     let mut files = BTreeSet::from_iter(own.map(|it| it.unwrap().path()));
@@ -48,7 +51,8 @@ fn files() -> BTreeSet<PathBuf> {
     files
 }
 
-/// `place` is like `in [faults]`, or has no brackets for the top of the file.
+/// Whether the scenario `file` sets the TOML key `key` in the table that `place` describes. `place`
+/// is a phrase such as `in [faults]`; a phrase without brackets means the top level.
 fn has_key(file: &Path, place: &str, key: &str) -> bool {
     let top: toml::Value = toml::from_str(&fs::read_to_string(file).unwrap()).unwrap();
     let table =
@@ -60,7 +64,8 @@ fn dynamo(verb: &str, file: &Path, flags: &[&str]) -> Output {
     command(verb).arg(file).args(flags).output().unwrap()
 }
 
-/// The text of a terminal or of HTML, in one line.
+/// Normalises terminal output or HTML for comparisons: collapses whitespace to single spaces, and
+/// decodes the HTML entities for `"` and `>`.
 fn plain(text: &str) -> String {
     let text = Vec::from_iter(text.split_whitespace()).join(" ");
     text.replace("&quot;", "\"").replace("&gt;", ">")
@@ -75,7 +80,8 @@ fn assert_says(text: &str, parts: impl IntoIterator<Item: AsRef<str>>) {
     }
 }
 
-/// Each file with the verdicts of the library. Together they have each kind of verdict and of caveat.
+/// Returns each scenario file with the verdicts that the library gives for it. Asserts that the
+/// files together produce every kind of verdict and of caveat.
 fn cases() -> &'static [(PathBuf, Vec<Conclusion>)] {
     static CASES: LazyLock<Vec<(PathBuf, Vec<Conclusion>)>> = LazyLock::new(|| {
         let (mut cases, mut said) = (Vec::new(), String::new());
@@ -96,12 +102,14 @@ fn cases() -> &'static [(PathBuf, Vec<Conclusion>)] {
     &CASES
 }
 
-/// `dynamo check` prints no verdict on a mechanism that is reached.
+/// Returns the verdicts on properties and outcomes, without those on whether a protocol mechanism
+/// occurs. `dynamo check` prints no verdict for a mechanism that does occur.
 fn asked(expected: &[Conclusion]) -> Vec<Conclusion> {
     expected.iter().filter(|it| it.mechanisms().is_empty()).cloned().collect()
 }
 
-/// The caveats that `dynamo check` prints word for word. It has its own words for the gaps.
+/// Returns the caveats that `dynamo check` prints exactly as the library words them. This excludes
+/// the differences between the model and real nodes, which the command words differently.
 fn printed_caveats(all: &[Conclusion]) -> Vec<String> {
     let siblings = all.iter().filter_map(Conclusion::about_siblings).collect();
     [remarks(all), placements(all), siblings].concat()
@@ -126,7 +134,8 @@ fn the_list_of_outcomes_names_its_owners() {
     assert_says(&text, ["The key was tried only with the owners n0 and n1"]);
 }
 
-/// Checks a copy of `file` beside a scenario without any caveat.
+/// Runs `dynamo check` on a folder with a copy of `file` and a second scenario that has no caveats.
+/// Returns the output, which has the summary form for several scenarios.
 fn among_several(file: &Path, flags: &[&str]) -> String {
     let folder = tempfile::tempdir().unwrap();
     fs::copy(file, folder.path().join("asked.toml")).unwrap();
@@ -185,7 +194,8 @@ fn compare_json(file: &Path, encoding: &str, expected: &[Conclusion]) {
         let right =
             [Some(it.word().into()), it.empty.clone(), it.reservation(), it.placement.clone()];
         assert_eq!(said, right, "{encoding}: {it}");
-        // The actors may have another run of the same length.
+        // The actor encoding may find a different run of the same length, so its cause only has to
+        // exist.
         let cause = found["cause"]["text"].as_str().map(String::from);
         assert!(cause == it.cause() || (encoding == "actor" && cause.is_some()), "{it}: {cause:?}");
     }
@@ -254,7 +264,9 @@ fn compare_page(file: &Path, expected: &[Conclusion]) {
         );
         assert_says(&verdicts, [vec![item], it.caveats(), Vec::from_iter(it.cause())].concat());
     }
-    // A continuation of the empty run finds the same, or names its one placement.
+    // Checking all continuations of the empty run must give the same verdicts. There are two
+    // exceptions: a property may be violated from the start, or the run may need another key
+    // placement or clock skew. The page must then say so.
     let ahead = ask("ahead");
     for it in expected.iter().filter(|it| it.mechanisms().is_empty()) {
         let item = format!("data-goal=\"{}\" data-verdict=\"{}\"", it.name, it.word());

@@ -95,7 +95,8 @@ fn a_context_outlives_a_restart_but_not_its_cluster() {
     assert!((0..3).all(|node| cluster.came_up(node)));
     let said = cluster.succeeds("put k new --context second");
     assert!(said.contains("another cluster") && said.contains("blind"), "{said}");
-    // The key now has a value. With vector clocks, a blind write would replace it.
+    // The key now has a value, so further writes with the other cluster's context must be refused.
+    // They would be sent without a context, and with vector clocks that would replace the value.
     for write in ["put k newer", "delete k"] {
         let said = cluster.exits(1, &format!("{write} --context second"));
         assert!(said.contains("not applied: the key has a value"), "{said}");

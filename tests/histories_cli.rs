@@ -329,7 +329,8 @@ fn a_reason_names_the_delete_or_the_failed_write() {
     refutes("0 invoke add 1; 0 fail add 1; 1 do read [1]", both, "add failed in lines 1 and 2");
     for (count, why) in [(64, "write failed in lines 1 and 2"), (65, "no recent successful")] {
         let failed = (0..count).map(|it| format!("0 invoke write {it}; 0 fail write {it};"));
-        // The last read shows that the register was not 0 at the start.
+        // The final read of `nil` rules out that 0 was the register's initial value. So the read of
+        // 0 can only come from the failed write.
         refutes(&format!("{}1 do read 0; 1 do read nil", String::from_iter(failed)), both, why);
     }
 }

@@ -169,7 +169,8 @@ fn a_replayed_put_is_not_applied_twice() {
         assert_eq!(values, [Value::from("new")]);
     };
 
-    // The node repeats its answer, until it restarts.
+    // Replay the first put. The node must not apply it again, but resends its earlier answer. After
+    // a restart, the node ignores the replay without answering.
     socket.send_to(&first, node).unwrap();
     socket.recv(&mut [0; MAX_DATAGRAM_BYTES]).unwrap();
     only_new(&mut client);

@@ -285,7 +285,8 @@ impl HistoryFeed {
                     let covers = |of: &BTreeMap<usize, Vec<Write>>| {
                         history.covers(key as u32, &returned, of.get(&key).unwrap_or(&none))
                     };
-                    // The history checker knows no refusals, and a get must not return a refused put.
+                    // `regular` is also violated if a get returns a put that was refused. Check
+                    // that here, because the history checker is not told about refusals.
                     let all = phases.run.ghost.history.as_ref().expect("phases");
                     let mut places = puts.iter().filter_map(|put| plan.place_of(put));
                     let has_refused = places
@@ -367,7 +368,8 @@ fn random(scenario: &Scenario, withheld: Withheld, compared: &mut Compared) -> R
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn the_history_agrees_with_the_model() {
     let mut compared = Compared::default();
-    // `.ci/thorough` sets `THOROUGH`, to compare all scenarios.
+    // Compare every fourth scenario and those of known bugs. If `THOROUGH` is set, as in
+    // `.ci/thorough`, compare all scenarios.
     let (stride, enough) = if dynamo_sample::is_thorough() { (1, 10) } else { (4, 0) };
     let is_taken =
         |(place, (name, _)): &(usize, (String, _))| place % stride == 0 || name.ends_with("broken");
@@ -382,7 +384,8 @@ fn the_history_agrees_with_the_model() {
         let report = with_other_owners(Check::new(&asked), false).limits(limits).run().unwrap();
         for judgement in &report.judgements {
             if let Verdict::Refuted(trace) = &judgement.verdict {
-                // The run may be of another placement of the keys.
+                // Use the model in which the counterexample was found. It may place the keys on
+                // other nodes than the original scenario does.
                 let placed = report.model_of(judgement.property);
                 let watched = Watched::new(placed.scenario(), Withheld::Nothing);
                 let mut left = trace.iter().cloned();

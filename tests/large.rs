@@ -74,8 +74,9 @@ fn large_values_are_stored_although_a_hundredth_of_all_datagrams_is_lost() {
     }
 }
 
-/// Fills a key with siblings of the maximum size. A stalled machine can still end a transfer, and
-/// that put may be applied, so each attempt uses a new key.
+/// Fills a key with siblings of the maximum size. On a stalled machine, a large put can fail and
+/// still be applied, which makes the number of siblings unknown. The test then starts again with a
+/// new key.
 #[test]
 fn a_key_with_large_siblings_can_be_read_and_overwritten() {
     let (cluster, siblings) = (cluster(0.0), MAX_OBJECT_BYTES / MAX_VALUE_BYTES);

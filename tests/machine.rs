@@ -224,7 +224,8 @@ fn a_member_is_found_where_its_host_name_leads() {
     assert_eq!(cluster.succeeds("keys --secrets member.secrets"), "k\n");
 }
 
-/// The full node shares a range with the leaver, but fetches nothing.
+/// The node with the full disk gains no range in this change, so it has no data to fetch. But the
+/// leaving node holds a hint for it, and cannot leave until that hint is delivered.
 #[test]
 fn a_change_is_refused_if_it_would_wait_for_hints_to_a_full_disk() {
     let strategy = Strategy::EqualPartitions { partitions: 4 };
@@ -271,7 +272,8 @@ fn a_name_that_does_not_resolve_is_a_node_that_does_not_answer() {
         assert!(!said.contains("0.0.0.0"), "{said}");
     }
     cluster.exits(1, &format!("status {nodes}"));
-    // The first node keeps the plan, so no other may stand in for it.
+    // A staged plan is stored only on the first node of the list. So `admin plan` must fail instead
+    // of trying the next node.
     assert!(cluster.exits(1, &format!("admin plan {nodes}")).contains("does not answer"));
     cluster.exits(1, &format!("admin join n1 {NO_HOST}"));
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();

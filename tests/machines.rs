@@ -1,8 +1,10 @@
-//! The command on machines that lack something. Each test has a mount namespace of its own.
+//! Tests `dynamo` on machines that lack something, such as disk space or `/proc`. Each test creates
+//! that situation in its own mount namespace.
 
 use std::process::{Command, Output};
 
-/// Runs `script` in an empty folder, with the right to mount.
+/// Runs the shell `script` in an empty folder, inside new user, mount and network namespaces. The
+/// script may therefore mount file systems.
 fn unshared(script: &str) -> Output {
     let folder = tempfile::tempdir().unwrap();
     Command::new("unshare")

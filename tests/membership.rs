@@ -505,7 +505,9 @@ fn storm(rounds: u64, faults: Option<FaultConfig>) {
                 // Send the command to a member that stays up in this round, and stays in the
                 // cluster.
                 let asked = if victim == 0 { 1 } else { 0 };
-                // A node that restarts just before its data moves hands off its copies afterwards.
+                // Before n4 joins again, wait until it has no hints. If it was restarted while it
+                // was leaving, it still holds its old copies as hints, and must hand them off
+                // first.
                 let may_join = || cluster.members(joiner).hints.is_empty();
                 wait_until("the former member's handoff", || version % 2 == 1 || may_join());
                 match version % 2 {

@@ -1,4 +1,5 @@
-//! A node's address passes to a node of another cluster, or a list has nodes of two.
+//! Tests that nodes, clients and commands keep two clusters apart. In these tests, a node of
+//! another cluster takes over a member's address, or `--node` lists nodes of both clusters.
 
 use crate::support::{Cluster, PATIENCE, patient, wait_until};
 use dynamo_node::client::{Bulk, Client, Key, Quorum, Read};
@@ -9,7 +10,8 @@ fn cluster(w: u8) -> Cluster {
     Cluster::start_plan(&Plan { cluster: Settings::new(2, 1, w), ..patient(2) })
 }
 
-/// Founds a cluster with other settings at the address of `node`.
+/// Kills `node`, and starts a node of a different cluster at the same address. The new node has an
+/// empty data folder and other settings, which give its cluster another identity.
 fn replace(cluster: &mut Cluster, node: usize) {
     cluster.kill(node);
     let config = &mut cluster.configs[node];
@@ -41,7 +43,9 @@ fn a_client_follows_another_cluster_only_when_its_own_is_gone() {
         let client = cluster.client(0);
         let mut client = if is_aware { client.partition_aware() } else { client };
         wait_until("a put", || put(&mut client, "before"));
-        // With W=1, the answer can come before n1 has the put, and before the list of members.
+        // With W=1, the put can be acknowledged before n1 stores it, and before the client has
+        // received the list of members. Wait for the copy, and give the client time to get the
+        // list.
         wait_until("the second copy", || !cluster.values(1, "before").is_empty());
         wait_until("another put", || put(&mut client, "other"));
         replace(&mut cluster, 0);
@@ -53,7 +57,8 @@ fn a_client_follows_another_cluster_only_when_its_own_is_gone() {
     }
 }
 
-/// Starts the clusters "mail" and "shop". Returns them, and `--node` with the node of each.
+/// Starts two single-node clusters named "mail" and "shop". Returns them, and a `--node` flag that
+/// lists both nodes.
 fn mail_and_shop() -> ([Cluster; 2], String) {
     let plan = Plan { cluster: Settings::new(1, 1, 1), ..patient(1) };
     let clusters = ["mail", "shop"].map(|name| {
@@ -80,7 +85,8 @@ fn commands_refuse_the_nodes_of_two_clusters_and_name_both() {
         (64, "admin status"),
         (2, "status --wait 0"),
     ] {
-        // A node that answers too late counts as dead.
+        // Retry, because on a slow machine one node may answer too late. The command then treats
+        // that node as dead, and does not notice the second cluster.
         wait_until(verb, || {
             let output = mail.command(&format!("{verb} {both}")).output().unwrap();
             let said = String::from_utf8_lossy(&output.stderr);

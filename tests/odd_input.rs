@@ -1,11 +1,13 @@
-//! Ordinary input is taken, a doubt about it is named, and impossible input is refused.
+//! Tests how commands treat unusual input. They must accept reasonable input, warn about doubtful
+//! input, and refuse impossible input.
 #![cfg(feature = "lab")]
 
 use crate::support::{Cluster, DYNAMO, dynamo, dynamo_in, out, patient, printed, refusal};
 use serde_json::{Value, json};
 use std::process::{Command, Output};
 
-/// Runs a command in a folder whose file `f.toml` has `text`.
+/// Runs `dynamo` with the arguments `words`, in a temporary folder in which the file `f.toml`
+/// contains `text`.
 fn with_file(text: &str, words: &str) -> Output {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("f.toml"), text).unwrap();
@@ -121,7 +123,8 @@ fn a_trace_has_the_users_keys_and_the_users_nodes() {
         for format in ["text", "mermaid", "svg", "shiviz"] {
             let text = out(&with_file(&file, &format!("trace f.toml --format {format}")));
             assert!(text.contains(&format!("put {key}")), "{text}");
-            // The model calls the two contacts n2 and n3.
+            // Internally, the model renumbers the contacted nodes n8 and n9 as n2 and n3. The
+            // output must show only the user's numbers.
             assert!(text.contains("n8") && text.contains("n9"), "{text}");
             assert!(
                 !["n2", "n3"].iter().any(|node| text.replace(key, "").contains(node)),
@@ -203,11 +206,13 @@ fn a_replay_gives_a_request_one_name() {
         faults = { crashes = 2, timeouts = 2 }";
     let output = with_file(scenario, "replay f.toml --runs 9 --steps 30 --on sim --step");
     let text = out(&output) + &String::from_utf8_lossy(&output.stderr);
-    // In the model, the second session of c0 has the id 16.
+    // Internally, the model gives the second session of the client c0 the id 16. The output must
+    // not show that id as if it were another client.
     assert!(text.contains("for c0.2") && !text.contains("c16"), "{text}");
 }
 
-/// Each equivalence reads its sides with both signs, which must not double the work.
+/// Expanding `a <-> b` uses each side twice, once negated. The prover must not repeat that work at
+/// each level, or this chain of 40 equivalences would take exponential time.
 #[test]
 #[ignore = "needs z3"]
 fn installed_z3_refutes_a_long_chain_of_equivalences() {

@@ -1,4 +1,5 @@
-//! Tests real nodes that come back on a layout that the cluster has left behind.
+//! Tests real nodes that restart with an outdated layout, because their disk was erased or restored
+//! from an old backup.
 
 use crate::disks::copy;
 use crate::support::{Cluster, wait_until};
@@ -9,7 +10,8 @@ use std::ops::Range;
 const JOINERS: Range<usize> = 1..5;
 const KEYS: Range<usize> = 0..30;
 
-/// Grows one node to five with N=3, R=W=2. The folder `backup` has the founder's disk from before.
+/// Starts a cluster of one node (the founder, n0), and grows it to five nodes with N=3 and R=W=2.
+/// The folder `backup` holds a copy of the founder's disk from before the growth.
 fn grown() -> Cluster {
     let mut cluster = Cluster::start(1, 1, 1, 1);
     cluster.stop(0);
@@ -34,8 +36,9 @@ pub(crate) fn puts(cluster: &Cluster, node: usize, key: usize) -> bool {
     cluster.client(node).put(&Key::from(&*key.to_string()), "v".into(), None).is_ok()
 }
 
-/// Starts the founder while all members are down, and lets it acknowledge puts by itself. The
-/// members must have them all after they have returned.
+/// Starts the founder n0 with `flags` while all other nodes are down. It believes that it is still
+/// the only member, and acknowledges puts alone. Asserts that the cluster has all these puts after
+/// the other nodes have returned.
 fn assert_puts_survive(mut cluster: Cluster, flags: &[&str]) {
     JOINERS.for_each(|node| cluster.kill(node));
     cluster.spawn(0, flags);

@@ -169,7 +169,8 @@ fn installed_release_serves_in_a_join_with_this_version() {
     for key in &keys {
         cluster.client(0).put(&Key::from(&**key), "v".into(), None).unwrap();
     }
-    // First a new node joins old members. Then an old node joins through the new one.
+    // First a node of this version joins members of the last release. Then a node of the last
+    // release joins, with the admin commands sent to the node of this version.
     for (version, program, contact) in [(1, DYNAMO, 0), (2, &released, 3)] {
         cluster.program = program.into();
         let new = cluster.start_joiner();

@@ -247,7 +247,9 @@ fn ctrl_c_stops_it_without_results() {
     assert_eq!((out.as_str(), errors.as_str()), ("", "interrupted: there is no result\n"));
 }
 
-/// The JSON output for a distribution whose four legs are `table`.
+/// Runs `dynamo pbs` on measured latencies, and returns its JSON output. `table` is the text of the
+/// measurement file, and `column` is appended to the file's name to select a column. All four
+/// message delays of the model (W, A, R and S) are drawn from that file.
 fn measured(table: &str, column: &str) -> Value {
     let folder = tempfile::tempdir().unwrap();
     let legs = ["w", "a", "r", "s"].map(|leg| format!("{leg} = {{ empirical = \"m{column}\" }}\n"));

@@ -53,7 +53,8 @@ fn a_client_compiles_no_storage_engine() {
     }
 }
 
-/// A package with other features in tests is compiled again, and so is all that depends on it.
+/// The tests should enable the same Cargo features as a normal build. If a package's features
+/// differ, Cargo compiles that package and all its dependents a second time.
 #[test]
 fn the_tests_reuse_the_build_of_the_command() {
     let features = |edges| {

@@ -247,7 +247,8 @@ fn a_nodes_file_is_asked_about_the_loss_of_a_zone() {
         let flags = format!("--config {} --anti-entropy off --read-repair off", file.display());
         let verdicts = |list: &Value| [0, 1, 2].map(|place| list[place]["verdict"].clone());
         assert_eq!(verdicts(&json(&flags)["zones"]), expected, "{zones}");
-        // The largest cluster takes longer to check than all others together.
+        // Check the largest cluster only in thorough runs, because it takes longer than all the
+        // others together.
         if zones.len() > 10 && !dynamo_sample::is_thorough() {
             continue;
         }

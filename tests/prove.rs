@@ -96,8 +96,10 @@ fn installed_z3_proves_nothing_from_a_contradiction_or_a_broken_axiom() {
     }
 }
 
-/// Proves a model with a shell script in place of z3. The model `mine.ivy` has one obligation. The
-/// script runs `on_assumptions` for its query for a contradiction, and `on_obligation` for others.
+/// Runs `dynamo prove` on `model`, with a shell script in place of the solver z3. The folder has
+/// the model `mine.ivy`, with a single proof obligation. The script runs the shell command
+/// `on_assumptions` when it is asked whether the assumptions are consistent, and `on_obligation`
+/// when it is asked about an obligation.
 #[cfg(unix)]
 fn with_fake_solver(
     model: &str,
@@ -112,8 +114,9 @@ fn with_fake_solver(
     );
     fs::write(folder.path().join("script"), script).unwrap();
     fs::write(folder.path().join("mine.ivy"), "invariant [i] true").unwrap();
-    // Another process writes the program. A file that this process wrote may still be open in a
-    // fork of another test, and then cannot be executed.
+    // Let a separate process (`install`) create the executable. If this process wrote it, a child
+    // forked by another test could still hold it open for writing, and running it would fail with
+    // "text file busy".
     let copied = Command::new("install").current_dir(&folder).args(["script", "z3"]).status();
     assert!(copied.unwrap().success());
     let path = format!("{}:{}", folder.path().display(), std::env::var("PATH").unwrap());

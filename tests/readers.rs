@@ -1,4 +1,5 @@
-//! Gives mutated files to all readers. A reader may take or refuse a file, but must not panic.
+//! Fuzzes all file parsers (readers) with mutated files. A parser may accept or reject a file, but
+//! must not panic.
 #![cfg(feature = "lab")]
 
 use crate::support::{Cluster, dynamo, dynamo_in, out, patient, root};
@@ -26,7 +27,8 @@ const HISTORIES: [&str; 3] = [
 
 const LATENCIES: &str = "sent,latency_ms\n901,4\n902,0.5\n";
 
-/// The name of a file, its samples, the step between its seeds, and whether the reader takes a file.
+/// One parser to fuzz. The fields are the name of its input file, valid sample texts, the step
+/// between seeds (larger for slow parsers), and a function that returns whether it accepts a file.
 type Reader = (&'static str, Vec<String>, usize, fn(&Path) -> bool);
 
 fn files(folder: &Path) -> Vec<PathBuf> {
@@ -49,7 +51,8 @@ fn samples(folder: &str, extension: &str) -> Vec<String> {
         .collect()
 }
 
-/// Whether the command takes its input.
+/// Runs `dynamo` with the arguments `words`, and asserts that it does not crash. Returns false if
+/// it rejects its input (exit code 64).
 fn runs(folder: &Path, words: &str) -> bool {
     let output = dynamo_in(folder, words);
     assert!(matches!(output.status.code(), Some(0 | 1 | 2 | 64)), "{output:?}");
@@ -118,7 +121,8 @@ fn no_mutated_text_makes_its_reader_panic() {
 }
 
 fn mutate_checkpoint(mutator: &mut Mutator, file: &[u8]) -> Vec<u8> {
-    // Most counts are near the end.
+    // In half of the cases, mutate only the last 150 bytes before the checksum, because most of a
+    // checkpoint's counts are stored there.
     let (end, length) = (file.len() - 8, mutator.pick([150, usize::MAX]));
     let start = end.saturating_sub(length);
     let content = [&file[..start], &mutator.bytes(&file[start..end])].concat();
@@ -156,7 +160,8 @@ fn no_mutated_checkpoint_or_journal_makes_its_reader_panic() {
         let read = |file| (fs::read(&file).unwrap(), file);
         let mut samples = Vec::from_iter(files(&folder.join(name)).into_iter().map(read));
         samples.retain(|(bytes, _)| bytes.len() > 8);
-        // These seeds have found a time beyond the year 9999, and an unknown property.
+        // Two seeds are always added, because they once found bugs: a time beyond the year 9999,
+        // and an unknown property.
         for seed in seeds(10, 500).chain([19, 79]) {
             files(&folder.join(name)).iter().for_each(|file| fs::remove_file(file).unwrap());
             samples.iter().for_each(|(bytes, file)| fs::write(file, bytes).unwrap());

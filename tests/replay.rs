@@ -148,7 +148,7 @@ fn a_run_that_a_replay_cannot_follow_is_unsupported_and_does_not_differ() {
         let (code, said) = dynamo(&["replay", &file, &file, "--on", venue]);
         assert!(code == Some(1) && said.contains(reason), "{said}");
         assert!(said.contains("  unsupported: ") && !said.contains("differs"), "{said}");
-        // The columns `equal`, `differ` and `unsupported`.
+        // The summary table must count 0 traces as `equal`, 0 as `differ` and 2 as `unsupported`.
         assert!(said.replace(' ', "").contains("┆0┆0┆2┆"), "{said}");
         let (_, said) = dynamo(&["replay", &file, "--on", venue, "--json"]);
         let result = &serde_json::from_str::<serde_json::Value>(&said).unwrap()["results"][0];

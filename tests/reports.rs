@@ -108,8 +108,8 @@ fn commits(page: &str) -> BTreeSet<&str> {
     page.split(|c: char| !c.is_alphanumeric()).filter(is_hash).map(|word| &word[..7]).collect()
 }
 
-/// Whether each figure of `page` belongs to one commit. Either the whole page names one commit, or
-/// its introduction names none and each section names one.
+/// Whether it is clear at which commit each measurement in the report `page` was made. Either the
+/// whole page names exactly one commit, or its introduction names none and each section names one.
 fn names_its_commits(page: &str) -> bool {
     match page.split_once("\n## ") {
         Some((introduction, sections)) if commits(page).len() > 1 => {

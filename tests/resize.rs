@@ -256,7 +256,8 @@ fn installed_release_keeps_n_r_and_w_from_changing() {
 
 #[test]
 fn a_commit_waits_until_every_member_has_the_layout() {
-    // The messages of n0 are slow, so the others end each stage after it.
+    // Delay the messages of n0, so that the other members finish each phase of the change later
+    // than n0. The command must wait for them too.
     let cluster = Cluster::start_changed(&crate::support::patient(3), &|cluster| {
         cluster.configs[0].faults = Some(toml::from_str("latency = { constant = 300 }").unwrap());
     });
@@ -271,7 +272,8 @@ fn a_change_of_one_idle_node_ends() {
     let settings = Settings::new(1, 1, 1);
     let plan = Plan { cluster: settings, ..crate::support::patient(1) };
     let mut cluster = Cluster::start_changed(&plan, &|cluster| {
-        // No timer gives the core an input meanwhile.
+        // Make anti-entropy so rare that its timer never fires in this test. The change must finish
+        // without any such event to wake the node.
         let config = &mut cluster.configs[0];
         (config.exchange_ms, config.journal) = (3_600_000, Some("j".into()));
     });

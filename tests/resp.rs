@@ -241,7 +241,8 @@ fn a_put_in_doubt_does_not_undo_a_later_set() {
     assert_eq!(old.ask("GET k"), "second");
 }
 
-/// A second attempt would store the value a second time.
+/// The gateway must not retry a `SET` that has timed out. The first attempt may have been applied,
+/// and a second one would store the value again as a sibling.
 #[test]
 fn a_write_that_has_used_up_its_timeout_is_not_tried_again() {
     let plan = Plan { nodes: 2, request_timeout_ms: 60_000, ..Plan::default() };
@@ -407,7 +408,8 @@ fn installed_clients_speak_tls() {
 fn a_gateway_refuses_to_start_on_nodes_of_two_clusters() {
     let clusters = [3, 4].map(|nodes| Cluster::start(nodes, 3, 2, 2));
     let [one, other] = clusters.each_ref().map(|it| it.configs[0].nodes[0].address);
-    // A node that answers too late lets the gateway start, and then the taken port stops it.
+    // If one node answers too late, the gateway does not notice the second cluster and starts. Give
+    // it a port that is in use, so that it exits in that case too, and the test can retry.
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let line = format!("resp --listen {} --node {one},{other}", taken.local_addr().unwrap());
     wait_until("the gateway refuses", || {

@@ -1,4 +1,5 @@
-//! The first signal stops a command cleanly, and the second ends it.
+//! Tests how commands handle SIGINT and SIGTERM. The first signal makes a command stop cleanly, and
+//! a second one makes it exit at once.
 #![cfg(feature = "lab")]
 
 use crate::support::{DYNAMO, out, root, wait_until};
@@ -7,7 +8,9 @@ use std::fs::{self, File};
 use std::io::Write as _;
 use std::process::{Child, Command, Output, Stdio};
 
-/// Runs `script` until it opens the pipe `setup`. `dynamo simulate` listens for signals by then.
+/// Starts the shell `script`, which must run `dynamo simulate` on the named pipe `setup`. Returns
+/// the process and the pipe's writing end once the command has opened the pipe. By then, the
+/// command has installed its signal handlers.
 fn start(script: &str) -> (Child, File) {
     let folder = tempfile::tempdir().unwrap();
     let pipe = folder.path().join("setup");
@@ -17,7 +20,7 @@ fn start(script: &str) -> (Child, File) {
     (shell.spawn().unwrap(), File::create(pipe).unwrap())
 }
 
-/// Sends one SIGTERM to `script`, which simulates ten hours.
+/// Starts `script` with a simulation of ten hours, sends it one SIGTERM, and returns its output.
 fn terminated(script: &str) -> Output {
     let (mut child, mut pipe) = start(script);
     let setup = "nodes = 3\ncluster = { n = 3, r = 2, w = 2 }\nload = { clients = 50, duration-ms = 36000000 }";

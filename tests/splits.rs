@@ -1,4 +1,5 @@
-//! Tests real nodes that have ended two different changes with the same version.
+//! Tests a split cluster on real nodes. In a split, two groups of nodes have each completed a
+//! different layout change, so they have different layouts with the same version number.
 
 use crate::old_layouts::{puts, wipe};
 use crate::support::{Cluster, wait_until};
@@ -9,7 +10,7 @@ use dynamo_protocol::membership::{LayoutHash, View};
 use dynamo_protocol::message::AnyLayout;
 use dynamo_protocol::settings::Settings;
 
-/// Replaces the dead founder `old` by a new node, through the founder `at`.
+/// Replaces the dead member `old` by a new node. The admin commands go to the node `at`.
 fn replace(cluster: &mut Cluster, at: usize, old: &str) {
     let new = cluster.start_joiner();
     cluster.obeyed(at, &["replace", old, &format!("n{new}"), &cluster.address(new).to_string()]);
@@ -18,8 +19,11 @@ fn replace(cluster: &mut Cluster, at: usize, old: &str) {
     wait_until("the change ends", || cluster.are_in_layout(&[at, 1, new], 1));
 }
 
-/// n1 takes part in both changes, because it loses its disk in between. Key 0 is only on n0 and n3,
-/// and key 2 only on n2 and n4. Returns when all five nodes have one layout.
+/// Splits a cluster and lets it heal. Returns when all five nodes agree on one layout again.
+///
+/// One side replaces n2 by n3, and the other replaces n0 by n4. n1 takes part in both changes,
+/// because it loses its disk in between. During the split, key 0 is written only to n0 and n3, and
+/// key 2 only to n2 and n4.
 fn healed(reap: bool) -> Cluster {
     let mut cluster = Cluster::start_with(3, Settings { reap, ..Settings::new(3, 2, 2) });
     cluster.kill(2);
@@ -62,7 +66,8 @@ fn with_reaping_the_losers_copies_are_counted_and_can_be_exported() {
     assert!(["0", "2"].iter().all(|key| !cluster.values(1, key).is_empty()));
 }
 
-/// The mock stands for a node on the other side that gets no answers.
+/// A mock plays the node n7 on the other side of a split: it gossips a different layout with the
+/// same version number, and ignores the answers.
 #[test]
 fn status_names_both_layouts_while_a_split_lasts() {
     let cluster = Cluster::start(2, 2, 1, 1);

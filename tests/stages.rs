@@ -1,5 +1,5 @@
-//! Tests that CI checks every scenario of `models/`. The scenarios of `models/tests/` belong to
-//! the tests beside them.
+//! Tests that CI checks every scenario file in `models/`. The files in `models/tests/` are exempt,
+//! because the Rust tests in that folder use them.
 
 use crate::support::root;
 use std::fs;
@@ -9,13 +9,14 @@ fn read(file: impl AsRef<Path>) -> String {
     fs::read_to_string(root().join(file)).unwrap()
 }
 
-/// The names of all stages of a script, from its last line.
+/// Returns the names of all stages of a CI script, taken from its call of `run_stages`.
 fn stages(script: &str) -> Vec<&str> {
     let (_, rest) = script.split_once("\nrun_stages \"").unwrap();
     rest.split('"').next().unwrap().split(' ').collect()
 }
 
-/// The arguments of each `$DYNAMO` that begins a line in a stage of the script.
+/// Returns the arguments of each `dynamo` command in the stages of a CI script. Only lines that
+/// begin with `$DYNAMO` are recognised.
 fn commands(script: &str) -> Vec<Vec<&str>> {
     let lines = stages(script).into_iter().flat_map(|stage| {
         let (_, body) = script.split_once(&format!("\nstage_{stage}() {{\n")).expect(stage);
@@ -25,7 +26,8 @@ fn commands(script: &str) -> Vec<Vec<&str>> {
     arguments.map(|arguments| arguments.split(' ').collect()).collect()
 }
 
-/// The scenario files at or below `path`, each with whether its tier is "long".
+/// Returns the scenario files at or below `path`. The flag is true for a scenario with
+/// `tier = "long"`, which `dynamo check` runs only with `--all`.
 fn scenarios(path: &Path) -> Vec<(PathBuf, bool)> {
     if let Ok(entries) = fs::read_dir(root().join(path)) {
         return entries

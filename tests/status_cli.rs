@@ -1,4 +1,5 @@
-//! An open check says what it knows: while it runs, at Ctrl-C, and in each front end.
+//! Tests that an unfinished check reports its partial results: in status lines while it runs, after
+//! Ctrl-C, and in each front end.
 #![cfg(feature = "lab")]
 
 use crate::support::{DYNAMO, dynamo_with, file, out, command};
@@ -9,7 +10,7 @@ use serde_json::Value;
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
 
-/// Its check would take days.
+/// A scenario whose complete check would take days.
 const LARGE: &str = r#"format = 1
 cluster = { nodes = 3, n = 2, r = 1, w = 2, partitions = 16, quorum = "strict" }
 client = [{ steps = ["put k", "get k"] }, { steps = ["put k", "get k"] }]
@@ -21,7 +22,8 @@ outcomes = { "c0.1 = stored, c0.2 = none" = "?" }
 
 const PROVED: &str = "Proved of the model for any size (regular); the code followed it in";
 
-/// Sends Ctrl-C after the second status. Returns the status lines, and the output.
+/// Starts `dynamo check` on `LARGE`, and sends Ctrl-C after its second progress report. Returns the
+/// progress reports (from standard error) and the standard output.
 fn interrupted(name: &str, flags: &[&str]) -> (String, String) {
     let mut command = command("check --threads 1 --timeout 3m");
     command.arg(file(name, LARGE)).args(flags);
@@ -52,7 +54,8 @@ fn a_pipe_and_ctrl_c_get_a_short_status_and_a_command_that_ends() {
     assert_eq!(answer.matches(PROVED).count(), 1, "{answer}");
 }
 
-/// One of its verdicts is soon refuted, and the others would take days.
+/// Returns a command that checks a variant of `LARGE`. The check soon refutes `linearizable`, which
+/// the scenario expects to hold. The other verdicts would take days.
 fn failing(name: &str) -> Command {
     let text =
         LARGE.replace("regular = \"?\"", "linearizable = \"holds\"").replace("w = 2", "w = 1");

@@ -1,4 +1,4 @@
-//! Tests `Store` on real nodes.
+//! Tests the client library's simple key-value interface, `Store`, on real nodes.
 
 use dynamo::client::{Client, Failed, Key, Store, Value};
 use dynamo_harness::{Cluster, free_address};
@@ -42,7 +42,8 @@ fn a_failure_says_whether_the_write_may_be_applied() {
     );
     assert!(store.last_failure().is_some());
 
-    // A node refuses a put once it knows that its peer is dead, so a slow machine needs another try.
+    // The put is `MaybeApplied` only if n0 has not yet noticed that its peer is dead; afterwards n0
+    // refuses it. On a slow machine n0 may notice first, so try up to ten times.
     let is_in_doubt = |_| {
         let mut cluster = Cluster::start(2, 2, 1, 2);
         let mut client = cluster.client(0).server_driven();

@@ -1,4 +1,5 @@
-//! Questions with "while" and "after", as users write them.
+//! Tests scenarios that restrict the order of events: a fault that lasts while the clients run
+//! (`lasting`), or a request that starts only after another one (`after`).
 
 #![cfg(feature = "lab")]
 
@@ -9,7 +10,9 @@ use dynamo_models::search::Limits;
 use dynamo_models::trace::{TraceFile, replay_on_core};
 use rand::{SeedableRng as _, seq::IndexedRandom as _};
 
-/// `scripts` is like `put k,get k|get k`, and `;` separates the other lines.
+/// Builds and parses a scenario from a short notation. `cluster` has the settings of `[cluster]`.
+/// In `scripts`, `|` separates clients and `,` separates a client's requests, as in
+/// `put k,get k|get k`. `rest` has further lines of TOML, separated by `;`.
 pub(crate) fn parse(cluster: &str, scripts: &str, rest: &str) -> Result<Scenario, ScenarioError> {
     let script = |it: &str| format!("[[client]]\nsteps = {:?}\n", Vec::from_iter(it.split(',')));
     let clients = String::from_iter(scripts.split('|').map(script));
@@ -125,7 +128,8 @@ fn random(seed: u64) -> Scenario {
     let rng = &mut rand_xoshiro::Xoshiro256PlusPlus::seed_from_u64(seed);
     let mut one_of = |choices: &[&'static str]| *choices.choose(rng).unwrap();
     let fault = one_of(&["crashes", "crashes", "partitions", "disk-losses", "full-disks"]);
-    // The abstraction is off with `lasting`, so some scenarios have only `after`.
+    // The checker does not use its abstraction if faults are `lasting`. So turn `lasting` off in
+    // every fifth scenario, to test the abstraction with `after` too.
     let mut rest = format!(
         "faults = {{ {fault} = 1, lasting = '{}' }}",
         if seed % 5 == 4 { "off" } else { "on" }

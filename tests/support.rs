@@ -22,7 +22,8 @@ pub(crate) fn dynamo_with(arguments: &[&str]) -> Output {
     command("").args(arguments).output().expect("dynamo runs")
 }
 
-/// The standard output of a run that exits with `code` and prints no errors.
+/// Returns the standard output of a command. Asserts that the command exited with `code`, and
+/// printed nothing but progress lines to standard error.
 pub(crate) fn printed(output: &Output, code: i32) -> String {
     assert!(
         output.status.code() == Some(code) && without_status(&output.stderr).is_empty(),
@@ -31,7 +32,8 @@ pub(crate) fn printed(output: &Output, code: i32) -> String {
     out(output)
 }
 
-/// Standard error without the status of a running check, which depends on the machine's speed.
+/// Returns the standard error `errors` without the progress lines of a running check. Whether such
+/// lines appear depends on the machine's speed.
 pub(crate) fn without_status(errors: &[u8]) -> String {
     let is_status = |line: &str| line.starts_with('[') && line.contains(" s] ");
     String::from_utf8_lossy(errors).split_inclusive('\n').filter(|it| !is_status(it)).collect()
@@ -62,7 +64,7 @@ pub(crate) fn file(name: &str, text: &str) -> PathBuf {
     path
 }
 
-/// The folder of the repository.
+/// Returns the root folder of the repository.
 pub(crate) fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }

@@ -27,7 +27,7 @@ const BANNED_IN_CORE: &[&str] = &[
 struct Source {
     path: String,
     lines: Vec<String>,
-    /// For each line, whether it had only a comment.
+    /// For each line, whether it consisted only of a comment in the original text.
     is_comment: Vec<bool>,
 }
 
@@ -42,7 +42,8 @@ impl Source {
         Source { path: path.into(), lines, is_comment }
     }
 
-    /// The number of lines in `range`. Comments do not count, so that nobody squeezes one to meet a limit.
+    /// Returns the number of lines in `range`, without comment lines. Comments do not count, so
+    /// that the length limits are no reason to shorten a comment.
     fn length(&self, range: Range<usize>) -> usize {
         self.is_comment[range].iter().filter(|is_comment| !**is_comment).count()
     }
@@ -123,7 +124,8 @@ fn banned_words(source: &Source) -> Vec<String> {
     BANNED_IN_CORE.iter().flat_map(at).collect()
 }
 
-/// Whether `text` has the attribute `path`, alone or at the end of a `cfg_attr`.
+/// Whether the Rust code `text` uses the attribute `#[path = ...]`, either directly or as the last
+/// argument of a `cfg_attr`.
 fn has_path_attribute(text: &str) -> bool {
     let code: String = bare(text).split_whitespace().collect();
     code.contains("#[path") || code.contains(",path=)]")

@@ -66,7 +66,8 @@ fn five_nodes_two_kills_and_a_lost_disk_lose_no_acknowledged_write() {
 fn without_handoff_anti_entropy_and_read_repair_the_copies_do_not_agree() {
     let report = torture(20_071_015, |options| {
         options.load = Duration::from_secs(6);
-        // With few keys, later puts can replace all the writes that a node has missed.
+        // Use many keys. With only a few, later puts could overwrite every write that a node has
+        // missed, and the copies would agree without any repair.
         options.keys = 200;
         options.cluster.handoff = false;
         options.cluster.anti_entropy = false;

@@ -1,4 +1,5 @@
-//! `dynamo check --why`, and the flags for an operator's own cluster.
+//! Tests `dynamo check --why`, and the flags with which an operator describes a real cluster, such
+//! as its zones and the nodes that are down.
 #![cfg(feature = "lab")]
 
 use crate::support::{
@@ -88,7 +89,8 @@ fn a_put_can_fail(cluster: &str, down: &[usize]) -> bool {
     status == Status::Reached
 }
 
-/// Whether a put fails on real nodes after the last of `down` is killed too. Each stored value must be readable.
+/// Kills the last node of `down`; the others must already be dead. Then tries 100 puts, and returns
+/// whether one of them fails. Asserts that each acknowledged put can be read.
 fn a_real_put_fails(cluster: &mut Cluster, down: &[usize]) -> bool {
     cluster.kill(*down.last().unwrap());
     for node in (0..cluster.configs.len()).filter(|it| !down.contains(it)) {

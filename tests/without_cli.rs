@@ -1,11 +1,12 @@
-//! Tests that `--without` hides no failure, and means the same in each verb.
+//! Tests the flag `--without`, which removes parts of a scenario. It must not hide a violation, and
+//! must have the same meaning in `check`, `trace` and `explore`.
 
 #![cfg(feature = "lab")]
 
 use crate::support::{file, command, finish};
 use std::process::Command;
 
-/// Last-writer-wins loses one of the two puts, with or without a fault.
+/// A scenario in which last-writer-wins loses one of two concurrent puts, even without any fault.
 const CART: &str = r#"format = 1
 cluster = { nodes = 3, n = 3, r = 2, w = 2, versioning = "last-writer-wins" }
 client = [{ steps = ["get cart", "put cart"] }, { steps = ["get cart", "put cart"] }]
@@ -13,7 +14,8 @@ faults.crashes = 1
 expect.no-lost-write = "holds"
 "#;
 
-/// Returns the exit code and the output of `verb` on `scenario`.
+/// Runs the subcommand `verb` on the text `scenario`, with `without` as the value of `--without`.
+/// Returns the exit code and the standard output.
 fn run(verb: &str, scenario: &str, without: &str) -> (i32, String) {
     let path = file(&format!("without-{verb}-{}-{without}.toml", scenario.len()), scenario);
     let print = if verb == "explore" { "--print" } else { "" };

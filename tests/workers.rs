@@ -26,7 +26,8 @@ fn start(arguments: &str) -> Child {
 
 fn end(child: Child) -> (Option<i32>, String, String) {
     let Output { status, stdout, stderr } = child.wait_with_output().unwrap();
-    // The status of a running check depends on the machine's speed.
+    // Remove the progress lines, which start with `[`. Whether they appear depends on the machine's
+    // speed.
     let stderr = String::from_utf8(stderr).unwrap();
     let errors = stderr.split_inclusive('\n').filter(|it| !it.starts_with('[')).collect();
     (status.code(), String::from_utf8(stdout).unwrap(), errors)

@@ -1,4 +1,4 @@
-//! The tab "Ask": the editor beside the verdicts.
+//! Tests the web page's tab "Ask", which shows a scenario editor beside the scenario's verdicts.
 
 use dynamo_harness::internal::{command, finish};
 use crate::chromium::{LAPTOP, Page};
@@ -7,7 +7,8 @@ use dynamo_web::Query;
 use std::path::Path;
 use std::process::Command;
 
-/// The output of `dynamo check`, in one line.
+/// Runs `dynamo check` on `file`, and returns its output with all whitespace collapsed to single
+/// spaces.
 pub(crate) fn checked(file: &Path) -> String {
     Vec::from_iter(finish(command("check").arg(file)).1.split_whitespace()).join(" ")
 }
@@ -45,7 +46,8 @@ pub(crate) fn homework() {
     page.picture("ask");
 }
 
-/// `regular` is refuted at once, and the search for `no-lost-write` would take hours.
+/// A scenario with one quick and one very slow verdict: `regular` is refuted at once, and the
+/// search for `no-lost-write` would take hours.
 const ENDLESS: &str = r#"format = 1
 cluster = { nodes = 4, n = 3, r = 1, w = 1 }
 membership = { founders = 3, operators = [["join 3@0"]] }
@@ -60,7 +62,9 @@ pub(crate) fn stop() {
     let query = Query::new("check").with("text", ENDLESS);
     let mut page = Page::open(&format!("{}#{query}", served.address), LAPTOP);
     page.wait("one('[data-verdict=refuted] a') && one('.searching')?.innerText.includes('1 of 2 verdicts open')");
-    // The server interrupts each search of a turn that the page has ended.
+    // The page tags each query with its own id and a sequence number (its `turn`). Once the page
+    // has moved on, the server must interrupt any search with the old tag. `expect_ended` checks
+    // that by sending a query with such a tag.
     let turn = "`${engine.page}.${engine.turn}`";
     let expect_ended = |page: &mut Page, turn: String| {
         page.wait(&format!(

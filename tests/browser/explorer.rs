@@ -69,7 +69,8 @@ pub(crate) fn actors() {
     expect_violation(&mut page, "no-lost-write");
 }
 
-/// Asks what can still go wrong after the user's own steps, and opens that run.
+/// Tests the Explorer's "what if" button. The test takes some steps by hand, asks what can still go
+/// wrong from there, and opens the counterexample that is found.
 pub(crate) fn what_if() {
     let _shared = crate::MACHINE.read();
     let mut page = Page::blank(DESKTOP);
@@ -89,7 +90,8 @@ pub(crate) fn what_if() {
         page.click("#ahead a", "Watch the run");
         expect_violation(&mut page, "regular");
         assert!(page.text("app.selectedStep().pathSteps()[2].action").starts_with("c1 asks"));
-        // Each get has ended, or will ask a node that has the write.
+        // After these steps, `regular` can no longer be violated: each get has either ended, or
+        // will ask a node that has the write.
         ask_after(
             &mut page,
             &["c0 asks", "c0 asks", "n0 -> n1 replicate", "n0 -> n2 replicate", "c0 asks"],

@@ -1,7 +1,9 @@
 //! Tests the page of `dynamo web` (with and without a server) and the Explorer in a real browser.
-//! The tests are ignored if Chromium is missing. The test without a server also needs the Rust
-//! target `wasm32-unknown-unknown`. It compiles the checker again, so it runs only if `THOROUGH` is
-//! set, as in `.ci/thorough`. So does the test of the largest cluster.
+//! The tests are ignored if Chromium is missing.
+//!
+//! Two slow tests run only if `THOROUGH` is set, as in `.ci/thorough`: the test of the largest
+//! cluster, and the test without a server. The latter compiles the checker again, and needs the
+//! Rust target `wasm32-unknown-unknown`.
 
 mod ask;
 mod chromium;

@@ -1,4 +1,5 @@
-//! Tests that one screen explains a run, in the player and in the Explorer.
+//! Tests that a run's settings, verdict and cause are visible on a laptop screen without scrolling,
+//! both in the player of `dynamo web` and in the Explorer.
 
 use crate::ask::checked;
 use crate::chromium::{LAPTOP, Page};
@@ -6,7 +7,8 @@ use crate::explorer::Explorer;
 use crate::served::Served;
 use dynamo_web::Query;
 
-/// Each scenario, with a part of the step that its cause names.
+/// The scenario files to test. Each comes with a part of the label of a button that the test
+/// clicks. The button jumps to a step that the explanation of the counterexample mentions.
 const RUNS: [(&str, &str); 5] = [
     ("tests/browser/runs/short.toml", "get cart"),
     ("tests/browser/runs/partition.toml", "partition"),
@@ -15,8 +17,9 @@ const RUNS: [(&str, &str); 5] = [
     ("tests/browser/runs/join.toml", "Step"),
 ];
 
-/// `sees` says whether the middle of an element is in the window and in each box that scrolls it.
-/// `unreadable` lists the texts of the diagram that overlap, or are smaller than 11 pixels.
+/// JavaScript helpers that the tests inject into the page. `sees` returns whether the middle of a
+/// matching element is visible, both in the window and in each scrolling box around it.
+/// `unreadable` lists the diagram's labels that overlap, or are smaller than 11 pixels.
 const HELPERS: &str = "
     window.sees = (selector) => [...document.querySelectorAll(selector)].some((it) => {
         const { top, height } = it.getBoundingClientRect(), y = top + height / 2;
@@ -35,7 +38,9 @@ const HELPERS: &str = "
             .map((it) => it.textContent).join();
     }";
 
-/// `prefix` makes a selector of the name of a part of the caption.
+/// Asserts that the run's caption is visible and agrees with `dynamo check`, and that its button
+/// for `step` scrolls to that step. `prefix` starts the CSS selectors: it is `.` for the player,
+/// which uses classes, and `#` for the Explorer, which uses ids.
 fn expect_caption(page: &mut Page, prefix: char, (file, step): (&str, &str)) {
     let terminal = checked(file.as_ref());
     for part in ["settings", "answer", "cause"] {
@@ -80,7 +85,8 @@ pub(crate) fn explorer() {
     }
 }
 
-/// The first run is the picture of README.
+/// Tests that the Explorer shows all nodes and all next actions without scrolling. The first
+/// scenario also provides the screenshot for the README.
 pub(crate) fn replicas() {
     let _shared = crate::MACHINE.read();
     let mut page = Page::blank(LAPTOP);

@@ -226,7 +226,8 @@ pub(crate) fn parts(page: &mut Page, address: &str) {
     page.look(DESKTOP);
 }
 
-/// Opens a refuted story, changes R, and reloads.
+/// Tests the scenario editor. Opens a scenario that allows a stale read, sets R first to an invalid
+/// value and then to one that prevents the stale read, and checks that the edit survives a reload.
 pub(crate) fn editor(page: &mut Page, address: &str) {
     let story = "format = 1\ntitle = '<i>Stale</i> </textarea>'\ncluster = { nodes = 2, n = 2, r = 1, w = 1 }\n\
                  client = [{ steps = ['put k', 'get k'] }]\noutcomes = { 'c0.2 = none' = 'never' }";

@@ -1,5 +1,6 @@
-//! Generates the tables of the reference pages from the declarations that parse the files, and
-//! compares them with the pages. With `UPDATE=1`, the tests write the pages.
+//! Generates the tables of the reference pages in `docs/` from the Rust declarations of the
+//! settings, and checks that the pages contain exactly these tables. With `UPDATE=1`, the tests
+//! rewrite the pages instead.
 
 use super::root;
 use dynamo_models::cluster_model::Kind;
@@ -19,7 +20,7 @@ fn ends_with(page: &str, generated: &str) {
     let text = read(page);
     let (head, old) = text.split_once(MARK).unwrap();
     match std::env::var_os("UPDATE") {
-        // Another test may be reading the page, so replace it in one step.
+        // Another test may be reading the page, so replace it atomically with a rename.
         Some(_) => {
             let (page, new) = (root().join(page), root().join(format!("{page}.new")));
             fs::write(&new, format!("{head}{MARK}{generated}")).unwrap();
@@ -34,8 +35,9 @@ fn comment(source: &str, prefix: &str) -> String {
     Vec::from_iter(source.lines().filter_map(|line| line.trim().strip_prefix(prefix))).join(" ")
 }
 
-/// Renders the fields of the struct `name` as a table. `parsed` is the result of parsing a table
-/// that has only the required keys, so it holds the defaults.
+/// Renders the fields of the struct `name` in the Rust text `source` as a Markdown table. `parsed`
+/// supplies the default values: it is the result of parsing a TOML table that has only the required
+/// keys.
 fn keys(source: &str, name: &str, heading: &str, parsed: &Value) -> String {
     let (before, rest) = source.split_once(&format!("\npub struct {name} {{\n")).expect(name);
     let has_defaults = before.lines().last().unwrap().contains("serde(default");
@@ -75,7 +77,8 @@ fn keys(source: &str, name: &str, heading: &str, parsed: &Value) -> String {
     text
 }
 
-/// Names the TOML value for a Rust type.
+/// Returns the name that the documentation uses for a value of the Rust type `kind`, such as
+/// "integer" for `u32`.
 fn value(kind: &str) -> String {
     let inside = |outer: &str| kind.strip_prefix(outer)?.strip_suffix('>');
     if let Some(item) = inside("Vec<") {
@@ -171,7 +174,9 @@ fn the_choices_of_a_policy() {
     for (key, choices) in Policy::DECISIONS {
         let entry = source.split("\n\n").find(|entry| entry.contains(&format!(" \"{key}\": ")));
         let comment = comment(entry.expect(key), "// ");
-        // Such a choice is not a bug of the museum. It only lets old traces and journals replay.
+        // Leave out a decision whose only alternative is the behaviour of earlier releases. That
+        // alternative is not a known bug from the museum. It exists only so that old traces and
+        // journals can be replayed.
         if comment.contains(" Earlier releases:") && choices.len() == 2 {
             continue;
         }
@@ -194,7 +199,8 @@ fn the_steps_of_a_setup() {
     let mut text = String::from("\n| step | what happens |\n|---|---|\n");
     for (name, meaning) in Kind::NAMES {
         let forms: &[&str] = match *name {
-            // A setup has no final read, and takes the other three actions by itself.
+            // These actions cannot be written as steps of a scenario's `setup`. A setup has no
+            // final read, and it performs the other three actions automatically.
             "final-read" | "lose" | "request-timeout" | "straggler-timeout" => continue,
             "call" | "lose-answer" => &[" CLIENT", " CLIENT-NODE"],
             "repeat" => &[" CLIENT"],

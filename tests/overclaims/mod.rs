@@ -1,4 +1,4 @@
-//! An answer claims no more than was checked.
+//! Tests that the output of `dynamo` never claims more than was actually checked.
 #![cfg(feature = "lab")]
 
 mod drawn;
@@ -7,7 +7,8 @@ use crate::support::{dynamo_in, out};
 use serde_json::{Value, json};
 use std::process::Output;
 
-/// Runs `dynamo` in a folder in which `input.toml` has this text.
+/// Runs `dynamo` with the arguments `words`, in a temporary folder in which the file `input.toml`
+/// contains `text`.
 fn with_input(text: &str, words: &str) -> Output {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("input.toml"), text).unwrap();
@@ -19,7 +20,8 @@ fn checked(input: &str, flags: &str) -> Value {
     serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{flags}: {output:?}"))
 }
 
-/// A node's file. `zones` has a letter for each node, or `-` for no zone.
+/// Returns the text of a node's configuration file, with the settings `cluster`. `zones` has one
+/// character for each member: its zone, or `-` if it has none.
 fn node_file(cluster: &str, zones: &str) -> String {
     let mut text = format!("node = 'm0'\ndata = 'data'\ncluster = {{ {cluster} }}\n");
     for (id, zone) in zones.chars().enumerate() {

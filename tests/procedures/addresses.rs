@@ -1,4 +1,4 @@
-//! The procedures of `docs/addresses.md`.
+//! Runs the operator procedures of `docs/addresses.md` on real nodes.
 
 use super::{admin, assert_whole, filled, join, start_with};
 use crate::support::wait_until;

@@ -1,4 +1,4 @@
-//! The procedures of `docs/backup.md`.
+//! Runs the operator procedures of `docs/backup.md` on real nodes.
 
 use super::{KEYS, assert_whole, filled, import};
 use crate::support::Cluster;

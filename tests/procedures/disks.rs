@@ -1,4 +1,4 @@
-//! The procedures of `docs/disks.md`.
+//! Runs the operator procedures of `docs/disks.md` on real nodes.
 
 use super::{
     KEYS, admin, age, assert_restarts, assert_whole, filled, import, join, replace_dead, start_with,
@@ -70,10 +70,12 @@ fn restore_all_nodes_with_reaping_turned_off_once() {
     }
 }
 
-/// Follows the advice of n0 and n1, which wait for n2.
+/// Makes the cluster work without n2, which never returns. n0 and n1 are waiting for n2 to confirm
+/// their layout. As they advise, this confirms the layout with `admin up`, and then replaces n2.
 fn go_on_without_n2(cluster: &mut Cluster) {
     for node in 0..2 {
-        // The first node can confirm the second one, which then refuses the command.
+        // Ignore the result. Once n0 is confirmed, it may confirm n1 by itself, and n1 then refuses
+        // the command.
         cluster.admin(node, &["up", &format!("n{node}")]);
     }
     let new = cluster.start_joiner();
@@ -146,7 +148,8 @@ fn free_a_full_disk_that_holds_up_a_replacement() {
     let new = cluster.start_joiner();
     admin(&cluster, &format!("replace n1 n{new} {}", cluster.address(new)));
     assert!(cluster.exits(1, "admin commit").contains("the disk is full on n3;"));
-    // The command cannot see the disk of a node that is down.
+    // Stop n3, so that the commit succeeds: the command cannot see that the disk of a stopped node
+    // is full.
     cluster.stop(3);
     admin(&cluster, "commit");
     cluster.restart(3);

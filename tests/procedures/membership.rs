@@ -1,4 +1,5 @@
-//! The procedures of `docs/membership.md`. `tests/splits.rs` has those of a split cluster.
+//! Runs the operator procedures of `docs/membership.md` on real nodes. The procedures for a split
+//! cluster are tested in `tests/splits.rs`.
 
 use super::{admin, age, assert_restarts, assert_whole, filled, join, replace_dead, start_with};
 use crate::old_layouts::wipe;

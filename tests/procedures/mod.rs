@@ -1,5 +1,6 @@
-//! Runs each procedure of the operator's manual on real nodes, one file for each page. Every test
-//! ends with a whole cluster that has all keys. `.ci/thorough procedures` runs the slow ones.
+//! Runs each procedure of the operator's manual on real nodes, with one file for each page of the
+//! manual. At the end of every test, the cluster must be fully healthy ("whole") and have all keys.
+//! `.ci/thorough procedures` runs the slow tests.
 
 mod addresses;
 mod backup;
@@ -13,7 +14,7 @@ use std::ops::Range;
 
 const KEYS: Range<usize> = 0..40;
 
-/// Starts a cluster with N=3 and R=W=2 that has all keys.
+/// Starts a cluster with N=3 and R=W=2, and imports a value for each of `KEYS`.
 fn filled(nodes: u16, reap: bool) -> Cluster {
     let cluster = Cluster::start_with(nodes, Settings { reap, ..Settings::new(3, 2, 2) });
     import(&cluster, KEYS);
@@ -26,7 +27,8 @@ fn import(cluster: &Cluster, keys: Range<usize>) {
     cluster.succeeds("import keys");
 }
 
-/// Runs `dynamo status --wait`, and reads all keys through `node`.
+/// Waits until `dynamo status` reports a fully healthy cluster, and asserts that a get through
+/// `node` returns the right value for each of `KEYS`.
 #[track_caller]
 fn assert_whole(cluster: &Cluster, node: usize) {
     cluster.succeeds(&format!("status --wait 60 --node {}", cluster.address(node)));
@@ -51,21 +53,23 @@ fn join(cluster: &Cluster, node: usize) {
 fn replace_dead(cluster: &Cluster, old: usize, new: usize) {
     let replace =
         ["replace", &format!("n{old}"), &format!("n{new}"), &cluster.address(new).to_string()];
-    // A node that refills takes commands only when it has the copies of all running members.
+    // Retry, because n0 may still be fetching its lost data. It accepts commands only after it has
+    // fetched the copies from all running members.
     wait_until("the step is staged", || cluster.admin(0, &replace).0 == Some(0));
     admin(cluster, "commit");
     admin(cluster, &format!("down n{old}"));
     wait_until("the change ends", || cluster.members(0).membership.change().is_none());
 }
 
-/// Edits the file of a stopped node, and starts the node.
+/// Applies `edit` to the configuration file of a stopped node, and starts the node.
 fn start_with(cluster: &mut Cluster, node: usize, edit: impl FnOnce(&mut NodeConfig)) {
     edit(&mut cluster.configs[node]);
     cluster.write_config(&cluster.configs[node]);
     cluster.restart(node);
 }
 
-/// Restarts the nodes in turn. None may take its disk for a backup.
+/// Restarts the nodes one after another. Asserts that the cluster becomes healthy each time, and
+/// that no node mistakes its disk for a restored backup.
 fn assert_restarts(cluster: &mut Cluster, nodes: &[usize]) {
     for &node in nodes {
         cluster.stop(node);
@@ -75,7 +79,8 @@ fn assert_restarts(cluster: &mut Cluster, nodes: &[usize]) {
     }
 }
 
-/// Puts a key of no importance until `node` has made 50 more commits. That raises rollback counters.
+/// Overwrites an unrelated key until `node` has made 50 more disk commits. This raises the node's
+/// rollback counter, by which its peers can detect that an earlier backup of its disk is outdated.
 fn age(cluster: &Cluster, node: usize) {
     let enough = cluster.counter(node, "commits") + 50;
     wait_until("commits", || {
