@@ -297,8 +297,8 @@ fn nodes_of_a_named_cluster_conform() {
     assert_eq!(code, Some(0), "{object:#}");
 }
 
-/// Creates the journal of a single node that handles two puts and a get of one key, and then imports an
-/// object.
+/// Creates the journal of a single node that handles two puts and a get of one key, and then
+/// imports an object. Returns the journal's folder.
 pub(crate) fn journal_of(settings: Settings, policy: Policy) -> tempfile::TempDir {
     let (folder, id) = (tempfile::tempdir().unwrap(), NodeId(0));
     let me = Member { id, name: "n0".into(), weight: 1, zone: None, address: String::new() };

@@ -38,8 +38,9 @@ impl Work {
         self.served_by.insert(client.node());
     }
 
-    /// Asserts that 40 puts in a row go to all `nodes`, and that none is forwarded. On a busy machine the
-    /// client rightly avoids a stalled owner for some seconds, so the puts may need several tries.
+    /// Asserts that 40 consecutive puts are spread over all `nodes`, and that no put is forwarded.
+    /// On a busy machine, the client correctly avoids a stalled owner for some seconds, so this may
+    /// need several attempts.
     fn assert_served_by(&mut self, client: &mut Client, cluster: &Cluster, nodes: [usize; 4]) {
         wait_until("all owners serve, and none forwards", || {
             let before = forwarded(cluster, &nodes);

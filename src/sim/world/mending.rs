@@ -81,8 +81,8 @@ impl World {
         }
     }
 
-    /// Whether the cluster has converged: no request or change is pending, no hint is left, no node is
-    /// fetching lost data, and the owners of every key have equal copies.
+    /// Whether the cluster has converged: no request or layout change is pending, no hint is left,
+    /// no node is fetching lost data, and the owners of every key have equal copies.
     pub(crate) fn agree(&self) -> bool {
         let is_whole = |host: &Host| !host.node().is_refilling();
         !self.clients.are_waiting()
@@ -136,8 +136,8 @@ impl World {
 
     /// Whether all nodes are ready to talk to each other. That is so if no node suspects a peer,
     /// and every node has verified that its disk is not an old backup. Before then, nodes may drop
-    /// messages even on a reliable network. No request may be open either, because its timeout would
-    /// begin a new suspicion.
+    /// messages even on a reliable network. No request may be open either, because its timeout
+    /// would make one node suspect another.
     pub(crate) fn are_in_touch(&self) -> bool {
         let mut nodes = self.members().map(Host::node);
         nodes.all(|node| {
