@@ -1,4 +1,6 @@
-//! An open check names a theorem only if the theorem covers its scenario and its code.
+//! Tests the theorems that a check cites. If a search is inconclusive, its report may name a proved
+//! theorem for the property. It must do so only if the scenario meets the theorem's conditions, and
+//! the search has compared steps of the unmodified protocol code with the proved model.
 
 use crate::verdicts::scenario;
 use dynamo_models::check::internal::{Theorem, conclusions, searches, theorems_for, with_status};
@@ -90,7 +92,8 @@ fn an_open_convergence_says_which_rules_were_compared() {
     assert!(text.contains("idle_means_equal") && text.contains("its safety rules"), "{text}");
 }
 
-/// The canaries: each scenario breaks one condition of a theorem.
+/// Shows that the theorems need their conditions. Each scenario breaks one condition, so no theorem
+/// may apply to it, and the checker must find a counterexample.
 #[test]
 fn just_outside_a_theorem_the_property_is_refuted() {
     use Property::{DurableF, NoLostWrite, Regular};

@@ -33,7 +33,9 @@ fn at_least_half_of_the_suite_is_within_the_model_and_follows_it() {
     let within = crate::SUITE.clone().into_iter().filter(is_within).count();
     assert!(2 * within >= GOLDEN.lines().filter(|line| line.contains(": ")).count(), "{within}");
     for (name, scenario) in sampled(suite_up_to(3_000).into_iter().filter(is_within), 4) {
-        // A search ends early once all its properties are refuted, or at its bound on delays.
+        // The comparison with the proved model may be partial if the search does not visit all
+        // states. That happens if the search has refuted all its properties, or if the scenario
+        // bounds the number of delays.
         let found = crate::verdicts_only(&scenario).run().unwrap().refinement();
         let text = scenario.to_toml();
         let ends_early = text.contains("= \"refuted\"") || text.contains("\ndelays = ");
@@ -223,7 +225,8 @@ fn a_recovering_node_must_keep_to_its_table() {
     }
 }
 
-/// A further effect of an input, given the node before it.
+/// An injected bug. It gets a node and the input that the node is about to handle, and may return
+/// an extra effect, which the test appends to the node's real effects.
 type Forgery = fn(&Node, &Input) -> Option<Effect>;
 
 fn copy_from(node: &Node) -> Effect {
@@ -263,7 +266,10 @@ fn a_scenario_outside_the_model_says_why_and_cannot_ask_for_refinement() {
     assert!(error.contains("the proved model has no buffered writes"), "{error}");
 }
 
-/// The gossip that ends a stage could make the coordinator repeat a request, for the replica's old role.
+/// Gossip can move a coordinator to the next stage of a layout change. In that same step, the
+/// coordinator must not repeat a request that it chose for the old stage but labels with the new
+/// view. The replica would accept it and answer in a role that it no longer has. The policy
+/// `earlier-answer = "counts"` injects this bug.
 #[test]
 fn no_request_of_one_stage_has_the_view_of_the_next() {
     let happens = |choice| {

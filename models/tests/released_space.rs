@@ -1,4 +1,6 @@
-//! The models keep the released trait `explore::Space`, and it gives the engine's results.
+//! Tests backward compatibility. The models must still implement the deprecated trait
+//! `explore::Space`, and a search through it must give the same results as one through its
+//! successor, `search::Space`.
 
 #![expect(deprecated, reason = "it tests a released interface")]
 

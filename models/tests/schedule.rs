@@ -1,4 +1,5 @@
-//! Each test has a scenario that a simpler order of searches would lose.
+//! Tests the schedule of a check: which searches it runs, in which order, and with how many states.
+//! Each test has a scenario that a simpler schedule would fail to decide, or would decide slowly.
 
 use crate::false_holds::scenario;
 use crate::named;
@@ -20,7 +21,7 @@ fn up_to(states: u64) -> Limits {
     Limits { states: Some(states), ..Limits::default() }
 }
 
-/// The kind of search with which a quick check refutes `property`.
+/// Runs a quick check of `property`, and returns the kind of search that found the counterexample.
 fn refuter(scenario: Scenario, property: Property) -> &'static str {
     let report = Check::new(&asking(scenario, property)).quick().run().unwrap();
     assert!(report.finding(property.name()).unwrap().trace.unwrap().refutes());
@@ -34,11 +35,13 @@ fn states_of(report: &Report, kinds: &[&str]) -> u64 {
 #[test]
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn a_proof_gets_more_states_than_the_other_searches() {
-    // Small batches keep the coarse form from deciding it at once.
+    // Use small batches, because otherwise the abstraction's coarse form decides the property at
+    // once.
     let large = Scenario { batches: Batches::Small, ..ordinary("replaced-disk") };
     let report = Check::new(&asking(large, Property::NoLostWrite)).run().unwrap();
     assert_eq!(report.method(Property::NoLostWrite), Some(Method::Abstraction));
-    // The searches after the proof are owed, and do not compete with it.
+    // Ignore the searches that run after the abstraction has decided the property. They only widen
+    // what the verdict covers, and take no states away from the abstraction.
     let mut rivals = searches(&report).to_vec();
     rivals.truncate(rivals.iter().rposition(|it| it.kind == "abstraction").unwrap());
     rivals.retain(|it| it.kind != "abstraction");
@@ -88,7 +91,8 @@ fn rival_layouts_race() {
 #[test]
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn probes_spend_the_budget_and_starve_no_other_property() {
-    // With `[membership]`, a probe searches all its retries.
+    // A probe is an extra request with which the checker tests availability. `[membership]` makes
+    // probes expensive, because each one then explores all retries of its request.
     let rest = "setup = ['call 0']\nfaults.crashes = 2\n[membership]";
     let mut pinned = scenario("nodes = 5, n = 3, r = 2, w = 2", "put k@0 pw=all, get k@3", rest);
     pinned.expect = vec![(Property::NoLostWrite, None), (Property::AvailableWrites, None)];
@@ -129,7 +133,8 @@ fn a_hard_line_starves_no_other() {
         faults.partitions = 1
         outcomes = { 'c1.2 = failed' = 'never', 'c2.2 = stored' = 'possible' }";
     let clients = "put A w=all; get A@0, put A@0; get A@2, put A@2";
-    // Reaping keeps the abstraction from deciding the first line.
+    // Set `reap = 'on'`, which the abstraction does not support. The first outcome is then too hard
+    // to decide, and must not use up the states that the second outcome needs.
     let split =
         scenario("nodes = 3, n = 3, r = 2, w = 2, quorum = 'strict', reap = 'on'", clients, rest);
     let mut told = Vec::new();

@@ -1,4 +1,5 @@
-//! Tests that a reported run has only the faults that it needs.
+//! Tests that a reported counterexample has no unnecessary fault: without any one of its faults,
+//! the run no longer violates the property.
 
 use dynamo_models::analyses::families::internal::Draw;
 use dynamo_models::analyses::families::sample;
@@ -6,10 +7,12 @@ use dynamo_models::check::{Check, Report, Verdict};
 use dynamo_models::cluster_model::{Action, ClusterModel};
 use dynamo_models::scenario::{Property, Scenario};
 
-/// The generator's scenarios often break these, because it draws sloppy quorums and lost disks.
+/// The properties to check. Generated scenarios often violate them, because the generator includes
+/// sloppy quorums and lost disks.
 const ASKED: [Property; 3] = [Property::NoLostWrite, Property::ReadYourWrites, Property::Regular];
 
-/// Whether the actions that are possible, taken in their order, ever violate `property`.
+/// Replays `actions` in order, and skips each one that is not enabled. Returns whether any state of
+/// that run violates `property`.
 fn violates(model: &ClusterModel, property: Property, actions: &[Action]) -> bool {
     let mut state = model.initial();
     for action in actions {
@@ -23,7 +26,8 @@ fn violates(model: &ClusterModel, property: Property, actions: &[Action]) -> boo
     false
 }
 
-/// Asserts that the first counterexample of `report` needs each of its faults. Returns their number.
+/// Asserts that the first counterexample of `report` stops violating its property if any one fault
+/// is removed. Returns the number of faults in the counterexample.
 fn needed_faults(report: &Report) -> usize {
     let model = report.model.clone().with_heartbeats();
     let judgement = &report.judgements[0];

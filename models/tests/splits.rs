@@ -1,4 +1,5 @@
-//! Searches the races of two operators for a split that lasts.
+//! Tests that concurrent membership commands from two operators cannot split the cluster
+//! permanently into groups with different layouts.
 
 use crate::verdicts::scenario;
 use dynamo_models::cluster_model::{Bound, Bounded};
@@ -6,13 +7,15 @@ use dynamo_models::scenario::Property::Converges;
 use dynamo_models::search::Limits;
 use dynamo_models::trace::model_for;
 
-/// Searches all orders of the commands, the background rounds and one lost disk. No client writes,
-/// so only the layouts can differ.
+/// Returns whether the nodes can disagree on the layout forever, under the given `[policy]` table.
+/// Searches all orders of the operators' commands, the background rounds and one lost disk. No
+/// client writes, so a violation of `converges` can only mean that the layouts differ.
 fn stays_split(policy: &str) -> bool {
     let operators = "operators=[['leave_2@0','down_2@0'],['leave_1@2','abort@2']]";
     let members = format!("[membership] founders=3 {operators} gossips=['1-0','1-2','2-0']");
     let rest = format!("{members} [faults] disk-losses=1 {policy}");
-    // With the get at any moment, the search has 3 million states.
+    // Run the get first, except in a thorough test. If the get may start at any moment, the search
+    // has 3 million states.
     let setup = if dynamo_sample::is_thorough() { "" } else { "setup=['call_0']" };
     let cluster = "nodes=3 n=2 r=1 w=2 read-repair='off' partitions=4";
     let scenario = scenario(setup, cluster, "get a@0", &rest);

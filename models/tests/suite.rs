@@ -106,7 +106,8 @@ fn steps(report: &Report) -> String {
     refuted.collect()
 }
 
-/// The lines of a new golden file that the old one lacks, by the kind of difference.
+/// The lines of the new golden file that differ from the old file, grouped by the kind of
+/// difference.
 #[derive(Default, PartialEq)]
 struct Changes {
     verdicts: Vec<String>,
@@ -158,8 +159,10 @@ fn changed_verdicts_are_listed_apart_from_changed_counts() {
     );
 }
 
-/// These reasons make a verdict empty for a user. In the suite it still tests the core: the answer to
-/// the final read, the number of versions in a register, the order of its stamps, and the end of background work.
+/// Reasons for a vacuous `holds` that the suite tolerates. Such a verdict tells a user nothing, but
+/// it still tests the protocol core. In the order of the list, it tests the answer to the final
+/// read, the number of versions that last-writer-wins keeps, the order of its timestamps, and that
+/// background work ends.
 const STILL_TESTS: [&str; 4] = [
     "the final read waits",
     "last-writer-wins can lose one",
@@ -167,7 +170,9 @@ const STILL_TESTS: [&str; 4] = [
     "each key has only one copy",
 ];
 
-/// These scenarios ask for something that the nodes must prevent, or that an injected bug does.
+/// The scenarios in which a command, fault or setting is expected to take effect in no run, because
+/// the nodes or an injected bug prevent it. In any other scenario, the test reports that as an
+/// error.
 const PREVENTING: [&str; 11] = [
     "defaults-reap-no-tombstone",
     "join-down-refused",
@@ -175,7 +180,8 @@ const PREVENTING: [&str; 11] = [
     "resize-down-refused",
     "resize-down-second-change",
     "resize-down-w1",
-    // A node hears no gossip, so the change must stay proposed.
+    // In the next scenario, one node receives no gossip, so the layout change must never get past
+    // its proposal.
     "down-ends-a-refill",
     "join-ghost",
     "joins-without-seed",

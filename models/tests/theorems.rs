@@ -19,7 +19,8 @@ fn row(name: &str, limits: Limits) -> Row {
     configuration.theorems(&effort, &mut |_| true).expect("a cluster")
 }
 
-/// Two tests read this row.
+/// The theorems of one small strict configuration. They are computed once, because two tests need
+/// them.
 static STRICT: LazyLock<Row> = LazyLock::new(|| row("211-strict-off", Limits::default()));
 
 /// All sets of at most [`MOST`] faults.

@@ -1,4 +1,5 @@
-//! The reasons for a verdict.
+//! Tests `Report::why`, which explains a verdict. It changes one setting or protocol decision at a
+//! time, and reports the changes that reverse the verdict.
 
 use crate::false_holds::scenario;
 use crate::is_whole;

@@ -9,7 +9,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// Items for the other crates of this project. They are not an API, and may change in any version.
 #[doc(hidden)]
 pub mod internal {
-    /// Returns freed memory to the system.
+    /// Makes the allocator give the memory that the program has freed back to the operating system.
     pub fn release() {
         mimalloc::collect(true);
     }

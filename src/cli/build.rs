@@ -3,18 +3,21 @@
 
 use std::path::{Path, PathBuf};
 
-/// The output of a git command that has succeeded.
+/// Runs git with `arguments`, and returns its trimmed output. Returns `None` if git is missing or
+/// fails.
 fn git(arguments: &[&str]) -> Option<String> {
     let output = std::process::Command::new("git").args(arguments).output().ok()?;
     output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().into())
 }
 
-/// The commit of a published package, or the one that a clone has checked out.
+/// Returns the hash of the commit that is being built. A published package records it in
+/// `.cargo_vcs_info.json`. In a clone of the repository, git reports it.
 fn commit() -> Option<String> {
     if let Ok(json) = std::fs::read_to_string(".cargo_vcs_info.json") {
         return json.split('"').skip_while(|word| *word != "sha1").nth(2).map(Into::into);
     }
-    // The sources may lie inside the clone of another project.
+    // Use git's answer only if this crate is at its usual path in the repository. Otherwise the
+    // sources were copied into another project, and git would report that project's commit.
     git(&["rev-parse", "--show-prefix"]).filter(|folder| folder == "src/cli/")?;
     let files = ["HEAD", "logs/HEAD"].map(|name| git(&["rev-parse", "--git-path", name]));
     for file in files.iter().flatten().filter(|file| Path::new(file).exists()) {

@@ -1,10 +1,12 @@
-//! The layout of the help texts: sections of verbs, headings of options, and the short form `-h`.
+//! Lays out the help texts. It groups the verbs (subcommands) into sections, groups their options
+//! under headings, and shortens the output of `-h`.
 
 use super::Cli;
 use clap::{Arg, Command, CommandFactory as _};
 use std::fmt::Write as _;
 
-/// The verbs that `dynamo --help` lists first, if the build has them all.
+/// The verbs (subcommands) that `dynamo --help` lists in its first section. That section is omitted
+/// if this build lacks one of them.
 const LEADING: [&str; 3] = ["check", "explore", "cluster"];
 
 /// The other sections of `dynamo --help`: the first verb of each section, and the section's title.
@@ -17,7 +19,8 @@ const SECTIONS: [(&str, &str); 6] = [
     ("completions", "Set up your shell"),
 ];
 
-/// Verbs that are easy to confuse. The text appears in their help and in `dynamo --help`.
+/// Pairs of verbs that are easy to confuse, each with a sentence on how they differ. The sentence
+/// appears in the help of both verbs, and in `dynamo --help`.
 const RELATED: [([&str; 2], &str); 3] = [
     (
         ["explore", "web"],
@@ -30,7 +33,8 @@ const RELATED: [([&str; 2], &str); 3] = [
     (["export", "import"], "`backup` is another name for `export`, and `restore` for `import`."),
 ];
 
-/// The common options of the verbs that have many. `--help` lists them first, and `-h` only them.
+/// For each verb with many options, the options that are used most. `--help` lists these options
+/// first, and `-h` lists only these.
 const COMMON: [(&str, &str); 5] = [
     ("check", "list n r w quorum anti-entropy faults property timeout why print"),
     ("explore", "n r w quorum anti-entropy faults property encoding port"),
@@ -39,7 +43,8 @@ const COMMON: [(&str, &str); 5] = [
     ("cluster", "nodes n r w quorum data port"),
 ];
 
-/// The headings of the other options of those verbs.
+/// The headings under which `--help` groups the remaining options of the verbs in `COMMON`. Each
+/// heading comes with the names of its options.
 const HEADINGS: [(&str, &str); 7] = [
     ("Scenarios", "all seed with without"),
     (
@@ -60,7 +65,8 @@ pub(crate) fn command() -> Command {
     command.help_template(template)
 }
 
-/// Builds the template of `dynamo --help`. By default, clap prints the verbs as one list.
+/// Builds clap's template for `dynamo --help`, with the verbs grouped into sections. Without it,
+/// clap prints all verbs in one list.
 fn template(command: &Command) -> String {
     let line = |verb: &Command| {
         format!("  {:11} {}\n", verb.get_name(), verb.get_about().cloned().unwrap_or_default())
@@ -102,7 +108,8 @@ fn with_headings(mut verb: Command) -> Command {
     for (place, (flag, heading)) in flags.enumerate() {
         let arg = verb.get_arguments().find(|arg| arg.get_long() == Some(flag));
         let Some(id) = arg.map(|arg| arg.get_id().clone()) else { continue };
-        // `mut_arg` moves the option to the end, and clap orders headings by their first option.
+        // clap prints headings in the order of their first options, and `mut_arg` moves an option
+        // to the end of the list. So the order of this loop sets the order of the headings.
         verb = verb.mut_arg(id, |arg| match heading {
             Some(heading) => arg.display_order(place).help_heading(heading).hide_short_help(true),
             None => shortened(arg).display_order(place),
@@ -114,7 +121,8 @@ fn with_headings(mut verb: Command) -> Command {
     verb.after_help(short).after_long_help(end)
 }
 
-/// Cuts an option's text in `-h` to its first sentence and its default.
+/// Shortens the text that `-h` prints for an option to its first sentence and its default value.
+/// `--help` still prints the full text.
 fn shortened(arg: Arg) -> Arg {
     let whole = arg.get_long_help().or(arg.get_help()).map(ToString::to_string).unwrap_or_default();
     let (text, default) = whole.split_at(whole.find(" [default").unwrap_or(whole.len()));

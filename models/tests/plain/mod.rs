@@ -16,7 +16,8 @@ pub(crate) fn cluster(settings: &str) -> String {
     lines
 }
 
-/// A scenario on such a cluster. `|` separates the steps of a script, and `rest` is further TOML.
+/// Builds a scenario from a short notation. `cluster` has the settings, as for the function above.
+/// Each of the `scripts` has one client's steps, separated by `|`. `rest` is further TOML.
 pub(crate) fn scenario(cluster: &str, scripts: &[&str], rest: &str) -> Scenario {
     let mut text =
         format!("format=1\ntitle=\"t\"\n{rest}\n[cluster]\n{}\n", self::cluster(cluster));

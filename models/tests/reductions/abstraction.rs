@@ -57,12 +57,14 @@ fn compare(scenario: &Scenario, most: usize) -> Option<usize> {
     Some(observations)
 }
 
-/// Like [`compare`], but returns whether the assumptions hold.
+/// Like [`compare`], but does not assert that the protocol core meets the abstraction's
+/// assumptions. It returns the result of that check, together with the number of observable states.
 pub(super) fn cover(scenario: &Scenario, most: usize) -> Option<(usize, Result<(), PremiseError>)> {
     let [_, model] = passes(scenario);
     let whole = model.packed();
     let mut abstraction = Abstraction::of(&model).expect("it is covered");
-    // While `regular` is open, the abstraction must keep the final read after faults too.
+    // The checker adds a final read to each run. To save states, the abstraction may omit that read
+    // in runs with faults. Asking for `regular` makes it keep the read, as the full model does.
     abstraction.judge_only(&[Property::Regular]);
     let (mut real, mut allowed) = (Observed::new(), Observed::new());
     states(&whole, most)?.iter().for_each(|state| observe(&mut real, &whole.unpack(state)));
@@ -145,8 +147,9 @@ fn the_abstraction_misses_no_observation_with_levels_zones_or_backups() {
     assert!(observations > 5 * wanted);
 }
 
-/// The engine keeps the low 64 bits of a fingerprint. Backups, and links between the last nodes, are
-/// the parts of an abstract state that lie highest in the number that is hashed.
+/// The search engine stores only the low 64 bits of a state's fingerprint, so those bits alone must
+/// distinguish all states. The scenarios vary the parts of an abstract state that are encoded in
+/// the highest bits of the hash's input: the disk backups, and the links between the last nodes.
 #[test]
 fn the_bits_that_the_engine_keeps_tell_all_states_apart() {
     for (cluster, steps, faults) in [

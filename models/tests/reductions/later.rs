@@ -1,4 +1,5 @@
-//! Pruning must not hide a mistake whose step changes nothing now, but matters later.
+//! Tests that pruning does not hide protocol bugs. The search skips actions that seem to have no
+//! effect. Each test injects a bug into such an action, where it causes a violation only later.
 
 use dynamo_models::check::{Check, Status};
 use dynamo_models::cluster_model::Disk;

@@ -1,4 +1,5 @@
-//! No reduction adds or loses an outcome.
+//! Tests that state-space reductions neither add nor lose an outcome. An outcome is the combination
+//! of answers that the clients get in one run.
 
 use super::random;
 use dynamo_models::check::{Method, Strategy, Verdict, decide};
@@ -25,7 +26,9 @@ fn words(answer: &Answer) -> String {
     }
 }
 
-/// Collects the nodes' replies in a plain search, without the engine and the model's history.
+/// Returns all outcomes of `scenario`, as a reference for the checker. This simple depth-first
+/// search reads the nodes' replies directly, so it depends neither on the search engine nor on the
+/// history that the model records. Returns `None` if it reaches 5,000 states.
 fn plain(scenario: &Scenario) -> Option<BTreeSet<String>> {
     let model = ClusterModel::new(&Scenario { expect: Vec::new(), ..scenario.clone() }).unwrap();
     let (model, requests) = (model.without_pruning(), scenario.clients.concat().len());
@@ -65,7 +68,9 @@ fn plain(scenario: &Scenario) -> Option<BTreeSet<String>> {
     (seen.len() < 5_000).then_some(outcomes)
 }
 
-/// The verdict of a search that starts with the abstraction.
+/// Searches for the outcome `sought`, starting with the abstraction instead of the full model.
+/// Returns the verdict, which is `Refuted` if the outcome can happen, and the method that decided
+/// it.
 fn abstracted(scenario: &Scenario, sought: Sought) -> (Verdict, Option<Method>) {
     let model = ClusterModel::new(&scenario.clone().seeking(sought)).unwrap().with_history();
     let strategy = Strategy { first_states: 0, ..Limits::default().into() };
@@ -82,7 +87,7 @@ fn the_outcomes_are_those_of_the_unreduced_model() {
         let mut scenario =
             if seed % 3 == 0 { random::operated(seed / 3) } else { random::scenario(seed) };
         if scenario.keys().len() > 1 {
-            // The plain search has one placement.
+            // Fix the owners of the keys, because `plain` tries only one choice of owners.
             scenario =
                 Scenario::parse(&(scenario.to_toml() + "[search]\nkeys = 'pinned'"), "it").unwrap();
         }
@@ -100,7 +105,8 @@ fn the_outcomes_are_those_of_the_unreduced_model() {
             (crate::verdicts_only(&scenario).outcomes().unwrap(), scenario.to_bare_toml());
         assert!(list.is_complete && list.outcomes == whole.outcomes, "{about}");
         let names = BTreeSet::from_iter(list.outcomes.iter().map(ToString::to_string));
-        // Heartbeats and other placements add runs to those of the plain search.
+        // The checker may find more outcomes than `plain`, because it also tries missed heartbeats
+        // and other owners of the key. In such scenarios, accept a superset.
         let is_wider = list.search.report.not_covered().len() > 1 || seed % 3 == 0;
         assert!(
             names == expected || (is_wider && names.is_superset(&expected)),

@@ -1,6 +1,10 @@
-//! Compares the abstraction with the full model for setups, lasting faults, kinds of failure, suspicions,
-//! small batches and buffered writes. Each named scenario has a run that a simpler abstraction would
-//! lose while all premises pass (`story-…` in `mistakes/reductions.toml`).
+//! Tests that the abstraction misses no behaviour of the full model in scenarios with less common
+//! features: a scripted `setup`, faults that never end, outcomes that name a kind of failure, wrong
+//! suspicions, small batches and buffered writes.
+//!
+//! Each hand-written scenario has a run that a simpler abstraction would miss, although all checks
+//! of its assumptions would pass. The entries `story-…` in `mistakes/reductions.toml` describe
+//! those simplifications.
 
 use super::{abstraction, passes, random};
 use crate::false_holds::scenario;
@@ -10,8 +14,8 @@ use dynamo_models::scenario::{Scenario, Sought};
 use dynamo_models::search::{Exhaust as _, Limits};
 use std::collections::BTreeSet;
 
-/// Asserts that the abstraction has a candidate for each refutation of the full model, and counts them.
-/// `None` if the full model has more than `most` states.
+/// Asserts that the abstraction finds a violation of each property that the full model refutes.
+/// Returns the number of these properties, or `None` if the full model has more than `most` states.
 fn refutations(scenario: &Scenario, most: usize) -> Option<usize> {
     let mut count = 0;
     for model in passes(scenario) {
@@ -32,7 +36,8 @@ fn refutations(scenario: &Scenario, most: usize) -> Option<usize> {
     Some(count)
 }
 
-/// The same scenario, whose states record how each request has failed.
+/// Returns `scenario` with an added outcome that mentions `timed-out`. This makes the model's
+/// states record how each request failed, so that the comparison covers the kinds of failure too.
 fn with_kinds_of_failure(scenario: &Scenario) -> Scenario {
     let text = scenario.to_bare_toml() + "\n[outcomes]\n'c0.1 = timed-out' = 'never'";
     Scenario::parse(&text, "a story").expect("a scenario").seeking(Sought::Line(0))
@@ -43,7 +48,8 @@ struct Compared {
     scenarios: usize,
     observations: usize,
     refutations: usize,
-    /// A broken premise is safe, but leaves the verdict to the full model.
+    /// The number of scenarios in which an assumption of the abstraction does not hold. That gives
+    /// no wrong verdict, but the checker must then search the larger full model.
     broken_premises: usize,
 }
 
@@ -130,7 +136,9 @@ fn a_hint_is_released_while_another_fills_the_batch() {
     assert_covered("nodes=2, n=1, r=1, w=1", "put k@1, put k@1, put b@1, get k@1, get k@1", rest);
 }
 
-/// With museum bug D1 the handoff timer changes its node, so the timer and the delivery are two steps.
+/// The museum's bug D1 makes a fallback delete a hint as soon as it sends the hint. The handoff
+/// timer then changes the fallback's disk, so the abstraction must treat the timer and the delivery
+/// as two separate steps.
 #[test]
 fn a_hint_that_is_released_on_send_is_on_no_disk_until_it_arrives() {
     let exhibit = museum::short().into_iter().find(|it| it.bug == "D1").expect("it is there");
@@ -170,7 +178,8 @@ fn the_durable_copy_of_one_put_does_not_flush_the_next() {
     );
 }
 
-/// This bug turns pruning off, so a response to a dead node stays in flight.
+/// The injected bug (`policy.empty-disk`) turns pruning off. A response to a crashed node therefore
+/// stays in the full model's network, and the abstraction must still cover such runs.
 #[test]
 fn a_response_to_a_dead_node_is_lost() {
     let rest = "setup = ['call 0 late 1', 'deliver 1 late 0', 'crash 0']

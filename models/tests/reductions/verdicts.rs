@@ -34,7 +34,8 @@ struct Compared {
     exhaustive: usize,
     abstraction: usize,
     narrowed: usize,
-    /// The kinds of search that have cleared a property.
+    /// The kinds of search, such as `coarse`, that have finished without a violation of some
+    /// property.
     kinds: BTreeSet<&'static str>,
 }
 
@@ -45,7 +46,9 @@ impl Compared {
         }
     }
 
-    /// Where the abstraction does not apply, this still tests the reductions of the full model.
+    /// Asserts that the methods for large scenarios give the same verdicts as the unreduced search.
+    /// Unlike `compare`, it also accepts scenarios that the abstraction does not support. For
+    /// those, it still tests the reductions of the full model.
     fn compare_any(&mut self, name: &str, scenario: &Scenario, most_states: u64) {
         let limits = Limits { states: Some(most_states), ..Limits::default() };
         let mut unreduced = Vec::new();
@@ -66,7 +69,9 @@ impl Compared {
                 if let Verdict::Refuted(run) = &verdict
                     && !replays(&model, property, run)
                 {
-                    // Only the searches with heartbeats add correct suspicions.
+                    // The counterexample does not replay on the plain model. So it must come from a
+                    // search in which nodes suspect a dead or cut-off peer after missed heartbeats.
+                    // The unreduced search has no such runs, so only check that this one is valid.
                     assert!(replays(&model.clone().with_heartbeats(), property, run), "{name}");
                     continue;
                 }
@@ -158,7 +163,8 @@ fn no_verdict_of_a_random_scenario_differs() {
 
 /// For each property, the minimal sets of faults among its counterexamples.
 fn ways(found: &Exploration<Action>) -> BTreeSet<(Property, FaultCounts)> {
-    // These scenarios have no budget for suspicions, so each is a correct one.
+    // Do not count suspicions as faults. These scenarios allow no wrong suspicions, so each
+    // suspicion in a run is the correct reaction to another fault.
     let cost =
         |action: &Action| action.fault().filter(|_| !matches!(action, Action::Suspect { .. }));
     let spent = |run: &[Action]| run.iter().filter_map(cost).map(|it| (it, 1)).collect();

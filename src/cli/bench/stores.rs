@@ -86,7 +86,8 @@ pub struct Remote<P> {
     timeout: Duration,
     fresh: P,
     open: Option<(TcpStream, P, Vec<u8>)>,
-    /// Kept between requests. Clearing it each time would count against the measured store.
+    /// The buffer for reading from the socket. It is reused, because zeroing a new buffer for each
+    /// request would add to the latency that the benchmark measures.
     buffer: Vec<u8>,
 }
 

@@ -10,7 +10,8 @@ const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Process {
     id: u32,
-    /// The start time or a serial number; 0 if the system does not tell.
+    /// Distinguishes processes with the same id: the start time, or a serial number from the
+    /// kernel. It is 0 if the operating system provides neither.
     started: u64,
 }
 
@@ -46,7 +47,8 @@ pub(super) fn script(callers: &[Process]) -> &[Process] {
     let program = |process: &Process| Stat::command_line(process.id);
     let nearest = callers.first().and_then(program);
     if nearest.is_none() {
-        // The other callers may be other scripts.
+        // Without command lines, subshells cannot be recognised. Return only the parent, because
+        // the older ancestors may be different scripts, whose contexts this command must not use.
         return &callers[..callers.len().min(1)];
     }
     let same = callers.iter().take_while(|caller| program(caller) == nearest).count();
@@ -69,7 +71,8 @@ pub(super) fn machine() -> String {
     blake3::hash(&name).to_hex()[..8].into()
 }
 
-/// Whether [`machine`] differs from that of other machines, which may share the state folder.
+/// Whether the boot id is available, so that [`machine`] is unique to this machine. If it is not,
+/// another machine that shares the state folder may compute the same hash.
 pub(super) fn is_machine_known() -> bool {
     fs::metadata(BOOT_ID).is_ok()
 }

@@ -1,4 +1,4 @@
-//! Asks Linux about a process.
+//! Reads a process's parent, session, start time and command line on Linux.
 
 use super::callers::Stat;
 use std::fs;
@@ -16,7 +16,9 @@ impl Stat {
         Stat::parse(&fs::read_to_string(format!("/proc/{id}/stat")).ok()?)
     }
 
-    /// Needs Linux 6.13. A zombie counts as running, so it keeps its contexts until it is reaped.
+    /// Reads the process's details through a pidfd, for systems without `/proc`. This needs Linux
+    /// 6.13. It cannot detect a zombie process, so a zombie's saved contexts stay until its parent
+    /// reaps it.
     #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
     fn by_pidfd(id: u32) -> Option<Stat> {
         use nix::unistd::{Pid, getsid};

@@ -1,4 +1,4 @@
-//! Asks macOS about a process.
+//! Reads a process's parent, session, start time and command line on macOS.
 
 use super::callers::Stat;
 use sysinfo::{

@@ -89,7 +89,9 @@ impl Contexts {
         Contexts::of_hosts(file, is_kept, nodes.iter().map(SocketAddr::to_string).collect(), key)
     }
 
-    /// Takes the nodes as they are spelled: a host name may resolve differently for the put.
+    /// Like `new`, but takes the nodes' addresses as the user wrote them, without resolving host
+    /// names. A name may resolve to different addresses for the get and the put, and the put would
+    /// then not find the saved context.
     pub(crate) fn of_hosts(
         file: Option<&Path>,
         is_kept: bool,

@@ -26,15 +26,18 @@ pub struct Export {
     pub keys: u64,
 }
 
-/// Names the cluster in an export's first line: `NAME@ADDRESS,ADDRESS,...`. A restored copy has the
-/// name of its original, but none of its addresses.
+/// Returns the text that identifies the cluster in an export's first line:
+/// `NAME@ADDRESS,ADDRESS,...`. The name alone is not enough, because a cluster that was restored
+/// from a backup has the same name as the original. Only its addresses differ.
 fn source(cluster: &Bulk) -> String {
     let addresses = Vec::from_iter(called_by(cluster).iter().map(ToString::to_string));
     format!("{}@{}", cluster.name_of_cluster(), addresses.join(","))
 }
 
-/// Whether an export that was `begun` at one [`source`] may go on at the `present` one. One common
-/// address is enough, because members move. Versions up to 0.1.3 wrote only the name.
+/// Whether an interrupted export may resume on this cluster. `begun` is the [`source`] in the
+/// export's first line, and `present` is that of the cluster now. The names must be equal. One
+/// common address is enough, because members can change their addresses. Exports of versions up to
+/// 0.1.3 contain only the name.
 fn is_same_source(begun: &str, present: &str) -> bool {
     let (name, addresses) = present.split_once('@').unwrap_or((present, ""));
     let Some((its_name, its_addresses)) = begun.split_once('@') else { return begun == name };

@@ -29,7 +29,8 @@ pub(super) fn paragraph(head: &str, text: &str) -> String {
     wrapped(head, head.chars().count(), text)
 }
 
-/// Like [`paragraph`], but the other lines are indented by two more characters.
+/// Like [`paragraph`], but with a hanging indent: the lines after the first are indented by the
+/// width of `head` plus two characters.
 pub(super) fn hanging(head: &str, text: &str) -> String {
     wrapped(head, head.chars().count() + 2, text)
 }

@@ -1,4 +1,5 @@
-//! The limits that `dynamo trace` and `dynamo explore` share with `dynamo check`.
+//! The flags that limit the searches of `dynamo trace` and `dynamo explore`. `dynamo check` has
+//! flags of the same names.
 
 use super::check::question::bytes;
 use super::interruptible;
@@ -31,7 +32,9 @@ impl Effort {
     }
 }
 
-/// The time limit of `--quick`. The cost of a state varies a hundredfold, so a fixed effort alone can take minutes.
+/// Returns the default time limit of `--quick`, or `None` if `--quick` is off or `--max-states` is
+/// given. `--quick` limits the number of states. But some states take a hundred times longer than
+/// others, so without a time limit the search could still take minutes.
 pub(super) fn quick_time(is_quick: bool, max_states: Option<u64>) -> Option<Duration> {
     (is_quick && max_states.is_none()).then_some(Duration::from_secs(25))
 }

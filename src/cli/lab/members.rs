@@ -17,14 +17,15 @@ pub(super) struct ZonesArg {
 
 pub(super) struct Members {
     pub(super) all: Vec<Member>,
-    /// The file or the flag, for a sentence.
+    /// Where the members come from, for use in messages: the file's path, or `--zones`.
     pub(super) source: String,
-    /// The same for a command.
+    /// The flag and value that select these members, for use in suggested commands.
     pub(super) flag: String,
 }
 
 impl ZonesArg {
-    /// The number of nodes, by this flag or by `--nodes`.
+    /// Returns the number of nodes: the number of values of `--zones`, or else `given`, the value
+    /// of `--nodes`. Fails if the two flags disagree.
     pub(super) fn nodes(&self, given: Option<u8>) -> anyhow::Result<Option<u8>> {
         let count = self.zones.len();
         if count == 0 {
@@ -38,7 +39,8 @@ impl ZonesArg {
         Ok(Some(nodes))
     }
 
-    /// The members of `file` or of this flag; `None` without both.
+    /// Returns the members in the configuration `file`, or else one member for each value of
+    /// `--zones`. Returns `None` if neither is given.
     pub(super) fn members(&self, file: Option<&Path>) -> anyhow::Result<Option<Members>> {
         if let Some(file) = file {
             let (all, source) = (of(&NodeConfig::read(file)?), file.display().to_string());

@@ -31,8 +31,9 @@ pub(crate) struct MergeArgs {
     json: bool,
 }
 
-/// False for a blank line, and for the status of a running check, such as `[3 s] ...`, or a warning.
-/// The log of a pod mixes standard error into the output.
+/// Whether `line` is part of a shard's results. Blank lines, warnings and status reports such as
+/// `[3 s] ...` are not. They can appear in the input, because the log of a Kubernetes pod mixes
+/// standard error with standard output.
 fn is_output(line: &str) -> bool {
     let stamp = line.strip_prefix('[').and_then(|rest| rest.split_once(" s]"));
     !line.trim().is_empty()

@@ -54,7 +54,9 @@ pub(crate) struct MuseumArgs {
     findings: Findings,
 }
 
-/// Lists each choice of `[policy]` as a line for a scenario file, with the bugs that it re-creates.
+/// Returns the text of `--policy`. It lists each value of each `[policy]` setting as a line that
+/// the user can copy into a scenario file. Under an unsafe value, it names the known bugs that the
+/// value injects.
 fn choices() -> anyhow::Result<String> {
     let exhibits = asked(&[])?.worlds;
     let mut text =

@@ -83,7 +83,9 @@ pub(crate) fn run(args: ProveArgs) -> anyhow::Result<ExitCode> {
     heed_interruptions()?;
     let bar = ProgressBar::new(obligations.len() as u64);
     let goes_on = || {
-        // The queries for contradictions come on top of the obligations.
+        // Do not advance the bar past its end. Besides the obligations, the solver also gets
+        // queries that look for contradictory assumptions, and the bar's length does not include
+        // those.
         bar.inc((Some(bar.position()) < bar.length()).into());
         !is_interrupted()
     };
@@ -103,7 +105,8 @@ fn built_in(name: &Path) -> Option<&'static str> {
     source(name.to_str()?.trim_end_matches(".ivy"))
 }
 
-/// Reads a model. A file takes precedence over a built-in model of that name, also for `include`.
+/// Reads and parses the model in `file`. If no such file exists, uses the built-in model of that
+/// name. The same rule applies to each model that it includes with `include`.
 fn load(file: &Path) -> anyhow::Result<Model> {
     let text = |file: &Path, name: &Path| match built_in(name) {
         Some(text) if !file.is_file() => Ok(text.to_owned()),

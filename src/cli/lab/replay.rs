@@ -73,11 +73,13 @@ struct Replayed {
 struct ReplayFailure {
     /// The first difference from the model.
     error: anyhow::Error,
-    /// Why the replay cannot follow that step. The difference then shows no fault of a node.
+    /// `Some` if the failed step is one that the simulator or real nodes are known not to support,
+    /// with the reason. The difference from the model then does not indicate a bug in a node.
     unsupported: Option<String>,
 }
 
-/// Says why `venue` cannot follow the step after the first `matched` ones, if that is a known limit.
+/// Explains a failed replay, if `venue` is known not to support the failed step. `matched` is the
+/// number of steps that matched the model before it. Returns `None` if no known limitation applies.
 fn unsupported(trace: &Trace, venue: Venue, matched: usize) -> Option<String> {
     let scenario = trace.model.scenario();
     if scenario.batches != Batches::Shipped {
@@ -151,7 +153,8 @@ impl ReplayArgs {
         for file in scenarios::files(path)? {
             let model = ClusterModel::new(&scenarios::load(&file)?)?;
             crate::warn_of_zones(&model.scenario().placement.zones);
-            // Only a built-in scenario is found by its name.
+            // The command that repeats a run can refer to a built-in scenario by name, but needs
+            // the path of any other scenario.
             let name = if path.exists() {
                 quoted(&file.to_string_lossy())
             } else {

@@ -42,7 +42,9 @@ pub(super) fn file(name: &Path) -> anyhow::Result<PathBuf> {
     }
 }
 
-/// Lists the built-in scenarios of the topic `only`, or of all topics. A terminal first gets only the topics.
+/// Returns the text of `--list`: the built-in scenarios of the topic `only`, or of all topics. If
+/// no topic is given and the output is a terminal, it lists only the topics, because the full list
+/// is long.
 pub(super) fn list(only: Option<&Path>) -> anyhow::Result<String> {
     let suite = in_suite(only.unwrap_or(Path::new(FOLDER)))?;
     let is_brief = only.is_none() && crate::terminal::columns().is_some();
@@ -108,7 +110,8 @@ fn in_suite(name: &Path) -> anyhow::Result<Vec<PathBuf>> {
     Err(anyhow!("there is no scenario, topic or file called {called}: {help}"))
 }
 
-/// Adds the scenario's name to `error`, or its file and line if the setup is wrong.
+/// Adds a location to `error`. For an error in the scenario's `setup`, that is the file and the
+/// line of the setup. Otherwise it is the scenario's name.
 pub(super) fn located(error: CheckError, named: &Named) -> anyhow::Error {
     let mut place = named.name.clone();
     if let (CheckError::Model(ModelError::Setup(_)), Some(file)) = (&error, &named.file)

@@ -40,17 +40,21 @@ pub(super) struct Clients {
     /// The reason why checking stopped early, such as a gap in a journal; `None` while it
     /// continues.
     end: Option<String>,
-    /// The puts that the history checker was given.
+    /// The ids of the puts that were passed to the history checker.
     puts: BTreeSet<RequestId>,
-    /// The keys with a put that the history checker was not given, and the step that showed it.
+    /// The keys that can no longer be checked, because one of their puts is missing from the
+    /// journals or out of order. Each maps to the number of the step at which that was noticed.
     gaps: BTreeMap<Key, u64>,
-    /// Whether nodes remove tombstones. An unrecorded delete may then leave no trace in an answer.
+    /// Whether nodes remove old tombstones. If they do, a get's answer may not reveal a delete that
+    /// is missing from the journals, so checking must stop at any skipped part of a journal.
     reaps: bool,
-    /// The successful answers in the journals, each with a hash of its values. A repeated one counts once.
+    /// All successful answers in the journals, as the request's id and a hash of the returned
+    /// values. An answer that a node sent twice therefore counts once.
     answers: BTreeSet<(RequestId, u64)>,
-    /// The number of those that the history checker was given.
+    /// How many of the `answers` were passed to the history checker.
     judged: u64,
-    /// The first sign of answers that are in no journal.
+    /// The first reason to suspect that the journals lack some answers. If there is one, no
+    /// property is reported to hold.
     doubt: Option<String>,
     order: Order,
 }
@@ -63,7 +67,8 @@ struct Latest {
 }
 
 pub(super) struct ClientVerdicts {
-    /// Whether a node still writes its journal.
+    /// Whether some node is still running and writing its journal, so that its latest steps may be
+    /// missing.
     pub(super) is_running: bool,
     operations: u64,
     answers: u64,
@@ -159,7 +164,8 @@ impl Clients {
         }
     }
 
-    /// Notes that the journals may lack answers. Those that they have are still judged.
+    /// Records a reason to suspect that the journals lack some answers. The recorded answers are
+    /// still checked and can refute a property, but no property will be reported to hold.
     pub(super) fn doubt(&mut self, why: String) {
         self.doubt.get_or_insert(why);
     }
@@ -269,7 +275,8 @@ impl Clients {
         let RequestId { client, sequence } = request.id;
         let is_get = matches!(request.operation, Asked::Get);
         if self.latest.get(&client).is_some_and(|before| before.sequence >= sequence) {
-            // This put may take effect, but its place in the client's session has passed.
+            // A later request of this client was already seen, so the history checker cannot accept
+            // this one. If it is a new put, it may still take effect, so stop checking its key.
             if !is_get && !self.puts.contains(&request.id) {
                 self.gaps.entry(request.key.clone()).or_insert(self.steps);
             }
@@ -346,7 +353,8 @@ impl Clients {
     }
 }
 
-/// Identifies a successful answer to a client.
+/// If `effect` is a successful answer to a client, returns the request's id and a hash of the
+/// returned values (0 if there are none).
 fn success(effect: &Effect) -> Option<(RequestId, u64)> {
     let Effect::Reply { id, answer } = effect else { return None };
     match answer {
@@ -356,9 +364,10 @@ fn success(effect: &Effect) -> Option<(RequestId, u64)> {
     }
 }
 
-/// Whether the effect shows that its request does not belong in the history: a duplicate, or a
-/// request to a non-member. A non-member exchanges few messages, so a slow clock places its steps
-/// too early. The client's earlier requests would then look outdated.
+/// Whether `effect` shows that the node ignored a request as a duplicate, or refused it because the
+/// node is not a member. Such a request must stay out of the history. A non-member exchanges few
+/// messages, so mostly its clock orders its steps among those of other nodes. If that clock is
+/// slow, the request appears too early, and the client's earlier requests would look outdated.
 fn is_no_call(effect: &Effect) -> bool {
     matches!(
         effect,
@@ -378,8 +387,9 @@ mod tests {
         RequestId { client: ClientId(client), sequence }
     }
 
-    /// The verdict on `regular` after these puts of one client, and gets of another. Each is a key
-    /// and the sequence number of a put.
+    /// Returns the verdict on `regular` for a history in which one client sends `puts`, and then
+    /// another client sends `gets`. A put is given as its key and sequence number. A get is given
+    /// as its key and the sequence number of the put whose value it returns.
     fn regular(puts: &[(&str, u64)], gets: &[(&str, u64)]) -> Verdict {
         let mut clients = Clients::new(&[], &Settings::new(1, 1, 1));
         let mut ask = |id, key: &str, operation, answer| {
@@ -442,7 +452,8 @@ mod tests {
         clients.nodes.insert(NodeId(0), true);
         let refusal = Effect::Reply { id: id(1, 2), answer: Answer::Refused(Refusal::NotAMember) };
         let duplicate = Effect::Note(Note::Ignored(Ignored::Duplicate));
-        // The refusal is placed too early, and its duplicate arrives late.
+        // The client sends puts 1, 2 and 3. A non-member refuses put 2, but its slow clock sorts
+        // that step first. A duplicate of put 2 arrives after put 3.
         for (put, effects) in [(2, vec![refusal]), (1, vec![]), (3, vec![]), (2, vec![duplicate])] {
             let operation = Asked::Put { value: None, context: None };
             let request = Request { id: id(1, put), key: "a".into(), operation, quorum: None };

@@ -66,7 +66,7 @@ pub(super) fn short(text: String) -> String {
 
 /// Formats microseconds since 1970 as a time in UTC.
 pub(super) fn time(us: u64) -> String {
-    // The format ends with the year 9999.
+    // RFC 3339 cannot express times after the year 9999, so print those as a plain number.
     if us >= 253_402_300_800_000_000 {
         return format!("{us} µs after 1970");
     }

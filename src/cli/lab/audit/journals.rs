@@ -112,8 +112,8 @@ fn files(paths: &[PathBuf]) -> Result<Vec<PathBuf>> {
             path.display()
         );
     }
-    // A node leaves an empty file if its disk is full, or if it exits before its first write. The replay
-    // treats it like a file that was not given.
+    // Skip empty files with a warning, as if the user had not named them. A node leaves an empty
+    // file if its disk is full, or if it exits before its first write.
     let is_empty = |file: &PathBuf| fs::metadata(file).is_ok_and(|about| about.len() == 0);
     if !files.iter().all(is_empty) {
         for file in files.extract_if(.., |file| is_empty(file)) {
@@ -153,8 +153,10 @@ fn journals(paths: &[PathBuf]) -> Result<Vec<Journal>> {
     Ok(nodes.into_values().collect())
 }
 
-/// Merges the events of all journals, in the order of [`Joined`].
-/// Each event is paired with its node's index in `journals`, and its [`unrecorded`] message. Shows a progress bar.
+/// Merges the events of all journals into one sequence, in the order of [`Joined`], and shows a
+/// progress bar. Each item has the node's index in `journals`, the event, and the result of
+/// [`unrecorded`]. That result is `Some` if the event receives a message whose sending no journal
+/// records.
 ///
 /// `refiners` compare the steps with the proved model. Pass one for each journal, or none.
 fn joined<'a>(
@@ -216,7 +218,9 @@ fn judge(
     let running = Vec::from_iter(journals.iter().filter(|it| it.grows()).map(|it| it.header.node));
     let mut number = 0;
     for (at, event, unrecorded) in joined(journals, &refiners) {
-        // A running node writes its latest steps later.
+        // A message that its sender's journal lacks suggests a gap. But ignore it if the sender is
+        // still running and its journal has simply ended: the sender has not yet written its latest
+        // steps to the file.
         let unrecorded = unrecorded
             .filter(|it| !(it.has_ended && running.contains(&it.sender)))
             .map(|it| it.sender);
@@ -302,7 +306,8 @@ fn line(number: u64, name: &str, step: &Step) -> String {
 }
 
 impl Journal {
-    /// Whether a running node still writes this journal.
+    /// Whether a running node still writes this journal. Such a node holds a lock on the last
+    /// segment file.
     fn grows(&self) -> bool {
         let last = self.segments.values().next_back().and_then(|it| File::open(it).ok());
         last.is_some_and(|it| matches!(it.try_lock_shared(), Err(fs::TryLockError::WouldBlock)))

@@ -1,15 +1,19 @@
-//! Finds gets whose verdict rests on the nodes' clocks.
+//! Finds the verdicts of an audit that are only right if the nodes' clocks agree. The audit orders
+//! the steps of different nodes by their messages where it can, and otherwise by their clocks.
 //!
-//! A get may miss a put only if it began before the put was acknowledged. A chain of messages from the
-//! get to the acknowledgement proves that, and intersecting quorums always make one. Without such a
-//! chain, a slow clock may have moved a stale get before the put.
+//! A get may miss a put only if the get began before the put was acknowledged. A chain of messages
+//! from the get's start to the acknowledgement proves that order, and intersecting quorums always
+//! create such a chain. Without the chain, the get may really be stale, and only look earlier
+//! because its node's clock is slow. The audit then does not report that the property holds.
 //!
-//! The same holds for two more orders. Under last-writer-wins, a put may lose only if it began before
-//! the winner was acknowledged. For `linearizable`, a get may miss a value only if it began before
-//! another get returned that value.
+//! Two more rules depend on order in the same way. Under last-writer-wins, a put may lose to
+//! another only if it began before the winner was acknowledged. For `linearizable`, a get may miss
+//! a value only if it began before another get returned that value.
 //!
-//! A fast clock has the opposite effect: it moves a correct get after a put that the get misses. So a
-//! refutation says which error of the clocks it can bear.
+//! A fast clock has the opposite effect: a correct get seems to begin after a put that it misses.
+//! So a reported violation states how far the clocks may differ without making the report wrong.
+//!
+//! In this file, a *line* is a step's number in the merged journals, as `--steps` prints it.
 
 use dynamo_journal::replay::Step;
 use dynamo_models::scenario::Property;
@@ -21,33 +25,41 @@ use dynamo_protocol::versions::{Context, Dot};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-/// A stale get is compared with this many of the answers before it.
+/// How many of the latest answers before a get are examined for writes that the get missed.
 const MOST_COMPARED: usize = 64;
 
-/// A vector clock: for each node, the line of its latest request that is known to have begun.
+/// A vector clock that describes the causal past of a step. For each node, it has the line (step
+/// number) of the latest client request at that node that happened before the step.
 type Past = Rc<BTreeMap<NodeId, u64>>;
 
 #[derive(Default)]
 pub(super) struct Order {
     nodes: BTreeMap<NodeId, Past>,
-    /// The past of the first unreceived message of each request, by sender and receiver.
+    /// The sender's vector clock for each message in flight, by sender, receiver and request. If
+    /// several such messages are in flight, only the clock of the first is kept.
     messages: BTreeMap<(NodeId, NodeId, RequestId), Past>,
-    /// The unanswered requests, each with its key, its line and its node's time.
+    /// The unanswered requests, by node and request id. Each has its key, the line (step number) at
+    /// which it began, and the node's time at that step in microseconds.
     open: BTreeMap<(NodeId, RequestId), (Key, u64, u64)>,
     dots: BTreeMap<RequestId, Dot>,
-    /// Without dots: the context of the first copy that had each put.
+    /// For each put, the context of the first stored copy that contained it. This is used instead
+    /// of `dots` if the cluster's versioning has no dots.
     contexts: BTreeMap<RequestId, Context>,
-    /// The answered gets of each key, by their node and the line at which they began.
+    /// The answered gets of each key, indexed by the get's node and the line (step number) at which
+    /// the get began.
     gets: BTreeMap<Key, BTreeMap<(NodeId, u64), Get>>,
-    /// The same for acknowledged puts, as indexes into `acknowledgements`.
+    /// The acknowledged puts of each key, indexed like `gets`. Each value is an index into
+    /// `acknowledgements`.
     puts: BTreeMap<Key, BTreeMap<(NodeId, u64), usize>>,
     acknowledgements: Vec<Shown>,
     readings: Vec<Shown>,
-    /// For each put, the line at which the last get that returned it began at each node.
+    /// For each put and each node, the line (step number) at which the node's latest get that
+    /// returned this put began.
     readers: BTreeMap<RequestId, BTreeMap<NodeId, u64>>,
 }
 
-/// The answer to the request `to` has shown `put` to a client.
+/// An answer that revealed the write `put` to a client: the put's own acknowledgement, or the
+/// answer to a get that returned it. `to` is the request that was answered.
 struct Shown {
     put: RequestId,
     to: RequestId,
@@ -134,7 +146,8 @@ impl Order {
             _ => return,
         };
         for &put in &returned {
-            // A later answer of this node has a larger past.
+            // Record only the first answer in which this node returns the put. A later answer has a
+            // larger causal past, so the first one is the hardest to prove an order for.
             if self.readers.get(&put).is_none_or(|it| !it.contains_key(&node)) {
                 self.readings.push(shown(put));
             }
@@ -145,7 +158,9 @@ impl Order {
         self.gets.entry(key).or_default().insert((node, began), get);
     }
 
-    /// Describes the first order that `property` needs, and that only the clocks give.
+    /// Looks for two requests that satisfy `property` only in one order, where only the clocks, and
+    /// no chain of messages, show that order. Returns a description of the first such pair.
+    /// `is_register` is true for last-writer-wins.
     pub(super) fn doubt(&self, property: Property, is_register: bool) -> Option<String> {
         match property {
             Property::Regular if is_register => {
@@ -159,7 +174,9 @@ impl Order {
         }
     }
 
-    /// A sentence on the clocks that a refutation of `property` relies on. `None` if it needs none.
+    /// Returns a sentence that says how closely the nodes' clocks must agree for a reported
+    /// violation of `property` to be real. Returns `None` if the violation does not depend on
+    /// clocks.
     pub(super) fn assumption(&self, property: Property) -> Option<String> {
         let readings = match property {
             _ if self.nodes.len() < 2 => return None,
@@ -195,7 +212,9 @@ impl Order {
         })
     }
 
-    /// The requests that only the clocks let begin before `shown`, each with its line.
+    /// Returns the `requests` that began before the answer `shown` in the merged journals, but are
+    /// not in its causal past. Only the clocks support that order. Each request comes with the line
+    /// (step number) at which it began.
     fn unordered<'a, T>(
         &'a self,
         requests: &'a BTreeMap<(NodeId, u64), T>,

@@ -1,5 +1,7 @@
-//! The flag `--with`, and the next commands: a wider check after a "holds", and a narrower one after a limit.
-//! `benches/questions.py --advice` measures how often they end.
+//! Implements the flags `--with` and `--without`, and suggests the next commands after a check. If
+//! the properties hold, it suggests a check with more faults. If a limit stopped the search, it
+//! suggests a smaller check. `benches/questions.py --advice` measures how often the suggested
+//! commands finish.
 
 use super::{CheckArgs, commands};
 use crate::lab::columns::paragraph;
@@ -18,10 +20,11 @@ use dynamo_protocol::names::unknown;
 use dynamo_protocol::words::listed;
 use std::str::FromStr;
 
-/// After a check of more states, a further fault needs a narrower scenario.
+/// If a check visited more states than this, one more fault would probably make it too slow. A
+/// suggestion to add a fault then also includes flags that shrink the scenario.
 const SMALL_STATES: u64 = 55_000;
 
-/// The most commands that a check suggests beside `--why`.
+/// The maximum number of commands that a check suggests, not counting the one with `--why`.
 const MAX_NEXT: usize = 2;
 
 /// The flags with which `check`, `trace` and `explore` add parts to a scenario, or leave parts out.
@@ -65,7 +68,8 @@ impl WithArg {
         self.with.splice(..0, choices.into_iter().map(Extra::Choice));
     }
 
-    /// Adjacent choices are made together, because `n=1` may be valid only beside `r=1`.
+    /// Applies `--with` to `scenario`. Consecutive `key=value` choices are applied in one step,
+    /// because one alone may be invalid. For example, `n=1` is valid only together with `r=1`.
     pub(in crate::lab) fn apply(&self, scenario: &mut Scenario) -> anyhow::Result<()> {
         for extras in self.with.chunk_by(|one, next| one.choice().and(next.choice()).is_some()) {
             let choice = together(extras.iter().filter_map(Extra::choice)).map(Extra::Choice);
@@ -74,7 +78,9 @@ impl WithArg {
         Ok(())
     }
 
-    /// Applies `--without`. It fails if that renumbers the requests of `[outcomes]`, and `asks_outcomes`.
+    /// Applies `--without` to `scenario`. The table `[outcomes]` refers to requests by position,
+    /// and removing a client or a step can shift those positions. If that happens and
+    /// `asks_outcomes` is true, this function fails.
     pub(in crate::lab) fn leave_out(
         &self,
         scenario: &mut Scenario,
@@ -91,7 +97,7 @@ impl WithArg {
         Ok(())
     }
 
-    /// Says how many properties the additions break.
+    /// Returns a sentence that says how many properties are refuted with the additions of `--with`.
     pub(super) fn effect(&self, report: &Report, tally: Tally) -> String {
         let words = |extra: &Extra| match extra {
             Extra::Fault(fault) => format!("an added {}", fault.words().one),
@@ -102,7 +108,8 @@ impl WithArg {
 
         let broken =
             report.judgements.iter().filter(|it| matches!(it.verdict, Verdict::Refuted(_))).count();
-        // Only a property that the file expects to hold is known to need the addition.
+        // Blame the addition only if the file expects every refuted property to hold. Any other
+        // property may be refuted without the addition too, so then just count the verdicts.
         if tally.refuted + tally.on_purpose > 0 || broken != tally.different {
             return format!("With {added}, {}.", tally.sentence());
         }
@@ -118,7 +125,8 @@ impl WithArg {
         )
     }
 
-    /// The flags as they were given, each after a space.
+    /// Returns the flags `--with` and `--without` as text for a suggested command. Each flag is
+    /// preceded by a space.
     pub(in crate::lab) fn words(&self) -> String {
         let added = self.with.iter().map(|extra| format!(" --with {}", extra.name()));
         added.chain(self.without.iter().map(|part| format!(" --without {part}"))).collect()
@@ -163,7 +171,9 @@ impl Extra {
         revalidate(scenario)
     }
 
-    /// What closes `gap`, unless the scenario has some of it.
+    /// Returns the addition that makes the check cover `gap`, a behaviour of real nodes that it has
+    /// left out. Returns `None` if there is no such addition, or if the scenario already allows the
+    /// fault that would be added.
     fn of(gap: Gap, scenario: &Scenario) -> Option<Extra> {
         let first = |fault| (scenario.faults[fault] == 0).then_some(Extra::Fault(fault));
         match gap {
@@ -200,7 +210,9 @@ impl FromStr for Extra {
     }
 }
 
-/// Suggests the next checks. A check with `--with` suggests none, so the advice ends.
+/// Returns the lines that suggest the next commands. `has_run` says whether the output already
+/// shows a run, or a command that prints one. A finished check with `--with` or `--without` gets no
+/// suggestion, so that following the suggestions comes to an end.
 pub(super) fn text(args: &CheckArgs, report: &Report, has_run: bool) -> Option<String> {
     let scenario = report.model.scenario();
     let widens = !has_run || args.verbose || args.paths.is_empty();
@@ -217,7 +229,8 @@ pub(super) fn text(args: &CheckArgs, report: &Report, has_run: bool) -> Option<S
     let holds =
         report.findings().any(|it| matches!(it.status, Status::Holds | Status::Unreachable));
     let (is_calm, is_from_flags) = (is_calm(&scenario.faults), args.paths.is_empty());
-    // The actors have no abstraction, so a further fault always makes them large.
+    // The actor encoding cannot use the abstraction, so one more fault always makes its search too
+    // large. Add a bound on delays to the suggestion, unless the search is already bounded.
     let is_endless = args.search.has_actors() && scenario.delays().is_none() && !args.quick;
     let bound = if is_endless { " --delays 1" } else { "" };
     let wider = |extra: Extra| {
@@ -239,7 +252,8 @@ pub(super) fn text(args: &CheckArgs, report: &Report, has_run: bool) -> Option<S
     let print = (is_from_flags && !args.outcomes).then(|| commands::this_and("--print > my.toml"));
     lines.truncate(if args.verbose { MAX_NEXT - print.iter().len() } else { 1 });
     lines.extend(print);
-    // A file that refutes a property on purpose shows a known cause, and needs no remedy.
+    // Do not suggest `--why` if the file expects a property to be refuted. Such a scenario
+    // demonstrates a known cause, so the user needs no remedy.
     let is_on_purpose = report.judgements.iter().fold(Tally::default(), Tally::with).on_purpose > 0;
     if !args.outcomes && args.shard.is_none() && !is_on_purpose {
         lines.push(commands::by_default_and("--why"));
@@ -247,8 +261,11 @@ pub(super) fn text(args: &CheckArgs, report: &Report, has_run: bool) -> Option<S
     (!lines.is_empty()).then(|| format!("Next: {}", lines.join("\n      ")))
 }
 
-/// The flags that most often make `scenario` small enough, each after a space, and the runs that they leave.
-/// Without `needs_bound`, fixed contacts are enough: the abstraction is then faster than a bounded search.
+/// Chooses flags that usually make `scenario` small enough to check. Returns the flags, each
+/// preceded by a space, and a phrase that describes the runs which remain.
+///
+/// If `needs_bound` is false and the clients can be fixed to certain nodes, no bound on delays is
+/// added. The abstraction is then faster than a bounded search.
 fn narrowing(scenario: &Scenario, needs_bound: bool) -> (String, String) {
     let mut ways = Vec::new();
     let has_free_contacts = scenario.parts().contains(&Part::Feature(Feature::AnyContact));

@@ -1,4 +1,5 @@
-//! Prints the answer for one scenario: the verdicts with their causes, and then what limits them.
+//! Formats the result of checking one scenario: first the verdicts with their causes, and then what
+//! the check did not cover.
 
 use super::{CheckArgs, advice, commands, delays, details, limits, outcomes};
 use crate::lab::columns::{hanging, paragraph};
@@ -20,7 +21,8 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
     all.sort_by_key(|it| {
         (it.outcome != Outcome::Different, it.property().is_some() && it.run.is_none())
     });
-    // The title for flags only repeats the settings and the clients.
+    // Omit the title of a scenario that was built from flags, unless `--verbose` is given. That
+    // title only repeats the settings and the clients.
     let has_title = scenario.title != UNTITLED && (named.file.is_some() || args.verbose);
     let mut lines = Vec::from_iter(has_title.then(|| scenario.title.clone()));
     lines.extend(headline(args, report));
@@ -40,7 +42,8 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
     parts.join("\n\n") + "\n"
 }
 
-/// The lines without which the verdicts `shown` would mislead.
+/// Returns the caveats to print with the verdicts `shown`: the parts of the scenario that never
+/// happen, the settings that are easy to misunderstand, and which owners of the keys were tried.
 pub(super) fn reservations(report: &Report, shown: &[Conclusion]) -> Vec<String> {
     let mut lines = Vec::from_iter(limits::never_happens(report));
     for sentence in remarks(shown).iter().chain(&placements(shown)) {
@@ -49,7 +52,8 @@ pub(super) fn reservations(report: &Report, shown: &[Conclusion]) -> Vec<String>
     lines
 }
 
-/// Counts the verdicts on properties, says how they were reached, and names the limit that came first.
+/// Returns the first paragraph of the result. It counts the verdicts on properties, names the limit
+/// that stopped the search if one did, and says which search method was used.
 fn headline(args: &CheckArgs, report: &Report) -> Option<String> {
     let tally = report.judgements.iter().fold(Tally::default(), Tally::with);
     let mut sentences = Vec::new();
@@ -69,7 +73,8 @@ fn headline(args: &CheckArgs, report: &Report) -> Option<String> {
         sentences.push("This is without faults.".into());
     }
     if let Some(limit) = report.limited_by() {
-        // The check interrupts itself for `--fail-fast`.
+        // `--fail-fast` stops the search by the same means as Ctrl-C. So after an unexpected
+        // verdict, do not report the stop as an interruption.
         if limit == Stopped::Interrupted.reason() && report.outcome() == Outcome::Different {
             sentences.push("The search has stopped after an unexpected verdict.".into());
         } else {
@@ -80,7 +85,8 @@ fn headline(args: &CheckArgs, report: &Report) -> Option<String> {
     (!sentences.is_empty()).then(|| paragraph("", &sentences.join(" ")))
 }
 
-/// The verdicts with their causes. Verdicts with the same cause stand together, above it.
+/// Formats the verdicts with their causes. Verdicts that have the same cause are listed together,
+/// and the cause is printed once below them.
 pub(super) fn verdicts(args: &CheckArgs, scenario: &Scenario, all: &[Conclusion]) -> Vec<String> {
     let mut groups: Vec<(Option<String>, Vec<&Conclusion>)> = Vec::new();
     for one in all {
@@ -107,7 +113,8 @@ pub(super) fn verdicts(args: &CheckArgs, scenario: &Scenario, all: &[Conclusion]
     lines
 }
 
-/// Says why a verdict is unexpected, after a space.
+/// For an unexpected verdict, returns a sentence that says what was expected instead. The sentence
+/// starts with a space, so that it can be appended to the verdict.
 fn expectation(args: &CheckArgs, scenario: &Scenario, one: &Conclusion) -> Option<String> {
     if one.outcome != Outcome::Different || args.question.with.adds() {
         return None;
@@ -120,7 +127,9 @@ fn expectation(args: &CheckArgs, scenario: &Scenario, one: &Conclusion) -> Optio
     })
 }
 
-/// The command that prints the verdict's run, or the run itself if no command would or the user has asked for it.
+/// Returns text that lets the user see the run behind the verdict `one`, or `None` if it has no
+/// run. Usually the text is a command that prints the run. It is the run itself if the user asked
+/// for exactly one property, or if no command could print the run.
 pub(super) fn way_to_see(args: &CheckArgs, named: &Named, one: &Conclusion) -> Option<String> {
     let run = one.run.as_ref()?;
     let is_shown = match one.property() {
@@ -138,7 +147,8 @@ pub(super) fn way_to_see(args: &CheckArgs, named: &Named, one: &Conclusion) -> O
     })
 }
 
-/// Lists the mechanisms of `reaches` that no run has.
+/// Returns a warning that lists the mechanisms, such as hinted handoff, which the scenario's
+/// `reaches` requires but which occur in no run. Returns `None` if all occur.
 pub(super) fn unreached(report: &Report) -> Option<String> {
     let unreached = names(report.unreached());
     let bound = report.model.scenario().delays().map(|it| format!(", {}", with_delays(it)));

@@ -17,25 +17,31 @@ pub(in crate::lab) fn again(seed: u64) -> String {
     format!("{} --seed {seed}", this_without(&["--seed", "--data", "--history", "--minimise"]))
 }
 
-/// The flags that choose another search than the default of the encoding.
+/// The flags that select a search other than the default one. Suggested commands often remove them.
 const OTHER_SEARCH: [&str; 6] =
     ["--engine", "--checkpoint", "--spill", "--resume", "--workers", "--worker"];
 
-/// Returns this process's command line with `options`, for the default search and without limits.
+/// Returns this process's command line with `options` appended. Removes the flags that select
+/// another search, and the limits on time, states and effort.
 pub(super) fn unlimited_and(options: &str) -> String {
     let flags = [&OTHER_SEARCH[..], &["--timeout", "--max-states", "--quick"]].concat();
     replacing(flags, options)
 }
 
-/// The same check with a fixed effort. `None` if this is that command, or that of another verb. The
-/// actors would take minutes for that effort.
+/// Returns the command that repeats this check with `--quick`. Returns `None` if `--quick` is
+/// already given, or if the running command is not `dynamo check`. Also returns `None` for the
+/// actor encoding, where the fixed effort of `--quick` would take minutes.
 pub(super) fn quick(args: &CheckArgs) -> Option<String> {
     (!args.quick && !args.is_for_another_verb && !args.search.has_actors())
         .then(|| unlimited_and("--quick"))
 }
 
-/// A smaller check of `scenario` on the actors, which have no abstraction. The sizes are those at which
-/// Stateright's checker needs a few seconds. `None` for the default encoding, or if this is such a check.
+/// Returns a command that checks a smaller version of `scenario` with the actor encoding. That
+/// encoding cannot use the abstraction, so the command bounds the delays and may use fewer nodes.
+/// The sizes are chosen so that Stateright's checker needs a few seconds.
+///
+/// Returns `None` for the default encoding, for verbs other than `check`, and if this check already
+/// has a bound on delays and a timeout.
 pub(super) fn smaller_for_actors(args: &CheckArgs, scenario: &Scenario) -> Option<String> {
     let is_bounded = scenario.delays().is_some() && args.timeout.is_some();
     if !args.search.has_actors() || args.is_for_another_verb || is_bounded {
@@ -55,37 +61,42 @@ pub(super) fn smaller_for_actors(args: &CheckArgs, scenario: &Scenario) -> Optio
     Some(format!("{} {options}", this_without(&replaced)))
 }
 
-/// Returns this process's command line with `options`, for the default search.
+/// Returns this process's command line with `options` appended. Removes the flags that select
+/// another search, and also `--reductions` and `--max-states`.
 pub(super) fn by_default_and(options: &str) -> String {
     let flags = [&OTHER_SEARCH[..], &["--reductions", "--max-states"]].concat();
     replacing(flags, options)
 }
 
-/// This process's command line with `options` in place of `flags`. A command may have only one `--delays`.
+/// Returns this process's command line without `flags`, and with `options` appended. If `options`
+/// has `--delays`, the old `--delays` is removed too, because that flag may appear only once.
 fn replacing(mut flags: Vec<&str>, options: &str) -> String {
     flags.extend(options.contains("--delays").then_some("--delays"));
     format!("{} {options}", this_without(&flags))
 }
 
-/// The flags that change the search and that `dynamo trace` has too, each after a space.
+/// Returns the flags of this check that `dynamo trace` needs in order to search the same runs. Each
+/// flag is preceded by a space.
 fn changes(args: &CheckArgs) -> String {
     let delays = args.question.bound.delays.map_or(String::new(), |it| format!(" --delays {it}"));
     let encoding = if args.search.has_actors() { " --encoding actor" } else { "" };
     format!("{encoding}{}{delays}", args.question.with.words())
 }
 
-/// Returns a command line that prints the run of a verdict.
+/// Returns a command line that prints the run behind the verdict `one`, such as its counterexample.
 pub(super) fn run(args: &CheckArgs, named: &Named, one: &Conclusion) -> String {
     of_goal(args, named, one.property(), &one.name)
 }
 
-/// Returns a command line that prints the run which the choice of `reason` allows.
+/// Returns a command line that prints the run behind a finding of `--why`. That run becomes
+/// possible when `--with` applies the changed setting `reason.choice`.
 pub(super) fn of_reason(args: &CheckArgs, named: &Named, reason: &Reason) -> String {
     let command = of_goal(args, named, reason.property, &reason.goal);
     format!("{command} --with {}", reason.choice)
 }
 
-/// The lines with the commands that print an unexpected run, and that open it in the Explorer.
+/// Returns the lines that tell the user how to inspect an unexpected run: a command that prints it
+/// and, if the scenario has a name or a file, a command that opens it in Stateright's Explorer.
 pub(super) fn to_see(
     args: &CheckArgs,
     named: &Named,
@@ -130,7 +141,8 @@ pub(super) fn steps(args: &CheckArgs, named: &Named, property: Property) -> Stri
     }
 }
 
-/// No suggested command repeats the search of `--why`.
+/// Joins `words` into a quoted `dynamo` command line. Drops `--why`, so that a suggested command
+/// does not repeat the slow searches of that flag.
 fn command(words: impl Iterator<Item = String>) -> String {
     words
         .filter(|it| it != "--why")
@@ -147,7 +159,7 @@ pub(in crate::lab) fn quoted(word: &str) -> String {
 }
 
 /// Removes `flag` and its value from a command line, in both forms: `FLAG VALUE` and `FLAG=VALUE`.
-/// `--quick` has no value.
+/// The flag `--quick` takes no value, so the word after it is kept.
 fn without(words: impl Iterator<Item = String>, flag: &str) -> impl Iterator<Item = String> {
     let mut is_value = false;
     words.filter(move |word| {

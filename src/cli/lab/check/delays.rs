@@ -20,14 +20,18 @@ impl DelaysArg {
     }
 }
 
-/// Explains the bounds of the inconclusive verdicts. `limits.rs` explains a scenario's own bound.
+/// Returns a line that defines a delay, if an inconclusive verdict mentions how many delays were
+/// searched. If the scenario sets its own bound on delays, `limits.rs` prints the definition
+/// instead.
 pub(super) fn legend(all: &[Conclusion]) -> Option<String> {
     let text =
         "A bound counts delays. A delay is a late message, or a background round out of turn.";
     all.iter().any(|it| it.searched.is_some() && it.delays.is_none()).then(|| text.into())
 }
 
-/// Adds `delays` and `placements` to the JSON object of a property that was searched with a bound.
+/// Adds the fields `delays` and `placements` to a property's JSON object. They say up to how many
+/// delays no violation was found, overall and for each choice of the keys' owners. Adds nothing if
+/// the report has no such bounds.
 pub(super) fn add_json(object: &mut Value, report: &Report, property: Property) {
     let placement = |it: &Cleared| {
         json!({

@@ -1,4 +1,5 @@
-//! Says how the verdicts on one scenario were reached. Most of this needs `--verbose`.
+//! Formats the details of how the check of one scenario reached its verdicts, such as the search
+//! methods and their effort. Most details are printed only with `--verbose`.
 
 use super::engine::name;
 use super::{CheckArgs, commands};

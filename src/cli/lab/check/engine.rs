@@ -79,15 +79,17 @@ impl EngineArgs {
         })
     }
 
-    /// The search that checks `scenario`. On the cluster model, only the default engine can bound the
-    /// delays, or seek outcomes.
+    /// Returns the encoding and the engine that really check `scenario`. On the cluster model, only
+    /// the default engine can bound the delays or search for outcomes. It therefore replaces the
+    /// chosen engine if the scenario bounds the delays or lists no properties.
     pub(super) fn of(self, scenario: &Scenario) -> EngineArgs {
         let is_replaced = self.encoding == Encoding::Cluster
             && (scenario.delays().is_some() || scenario.expect.is_empty());
         if is_replaced { EngineArgs::default() } else { self }
     }
 
-    /// A line that names the searches of `scenarios` for which these flags are not followed.
+    /// Returns a notice if some searches of `scenarios` ignore `--engine` and `--encoding`, and use
+    /// the defaults. The notice names those kinds of search.
     pub(in crate::lab) fn replaced<'a>(
         self,
         scenarios: impl IntoIterator<Item = &'a Scenario>,
@@ -162,7 +164,8 @@ impl EngineArgs {
         self.has_actors().then_some(text)
     }
 
-    /// A check that moves to the temporary folder when the memory is full.
+    /// Creates the check of `scenario` with this encoding and engine. If a search runs out of
+    /// memory, it restarts on disk in the system's temporary folder.
     pub(in crate::lab) fn check<'a>(self, scenario: &'a Scenario, options: &Options) -> Check<'a> {
         static OVERFLOW: LazyLock<PathBuf> = LazyLock::new(std::env::temp_dir);
         let check =

@@ -27,12 +27,14 @@ pub(super) struct Tried {
     refuted: Option<(String, Report)>,
     /// The first scenario in which a layout change never ends.
     stall: Option<Stall>,
-    /// The first scenario whose setup is impossible.
+    /// The first scenario whose `setup`, the scripted steps at the start of each run, cannot be
+    /// executed.
     stuck: Option<StuckSetup>,
     pub(super) is_whole: bool,
 }
 
-/// A run after which a layout change never ends, although it should skip the member `dead`.
+/// A run after which a layout change never finishes. The member `dead` is down, and the change
+/// should finish without it.
 struct Stall {
     name: String,
     run: Trace,

@@ -19,7 +19,8 @@ fn counterexample(report: &Report, property: Property, actions: &[Action]) -> Va
     trace.ok().and_then(|file| serde_json::to_value(file).ok()).unwrap_or_default()
 }
 
-/// Adds the cause of a verdict, or what it does not cover.
+/// Adds the details of a verdict to its JSON `object`: the cause of a counterexample, the caveats
+/// of a `holds`, a theorem that applies, and the searched bounds on delays.
 pub(super) fn add_conclusion(
     object: &mut Value,
     report: &Report,
@@ -108,7 +109,8 @@ pub(super) fn of(name: &str, report: &Report, search: EngineArgs) -> Value {
     })
 }
 
-/// The released object `smaller`. Its lists are empty, because a check searches no smaller scenarios.
+/// Returns the JSON field `smaller`, which exists for compatibility with earlier releases. Its two
+/// lists are always empty, because a check does not search smaller variants of a scenario.
 pub(super) fn smaller(report: &Report) -> Value {
     let searched =
         report.extent().map(|(depth, steps)| json!({ "depth": depth, "random-steps": steps }));

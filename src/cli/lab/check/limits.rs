@@ -1,4 +1,5 @@
-//! Says in one place what the check of a scenario covers, and what it does not.
+//! Formats the part of the output that says what the check of a scenario covers, and what it does
+//! not.
 
 use super::CheckArgs;
 use crate::lab::columns::{hanging, paragraph};
@@ -45,7 +46,8 @@ fn brief(args: &CheckArgs, report: &Report) -> String {
     lines.join("\n")
 }
 
-/// The rows of the report's header with these labels.
+/// Formats the rows of the report's header, which describes the scenario. Returns only the rows
+/// whose label `is_shown` accepts.
 fn rows(report: &Report, is_shown: impl Fn(Label) -> bool) -> Vec<String> {
     let shown = header_rows(report).into_iter().filter(|(label, _)| is_shown(*label));
     shown.map(|(label, text)| paragraph(&format!("  {:10}", label.name()), &text)).collect()
@@ -90,7 +92,8 @@ fn waiting(scenario: &Scenario) -> Option<String> {
     waits_for_a_change(scenario).then(|| paragraph("", &(text + ".")))
 }
 
-/// The line for the setting `f`, if a property uses it.
+/// Returns a line that shows and explains `f`, the number of failures that the cluster must
+/// tolerate. Returns `None` if no checked property depends on `f`.
 fn tolerance(report: &Report) -> Option<String> {
     let counted = [Property::DurableF, Property::AvailableWrites, Property::AvailableReads];
     report.judgements.iter().find(|judgement| counted.contains(&judgement.property))?;

@@ -115,7 +115,8 @@ pub(crate) struct CheckArgs {
     /// Also print all parts and limits of a scenario, how each verdict was reached, and the tallies of --why
     #[arg(long)]
     verbose: bool,
-    /// Whether the command line is not that of `dynamo check`, so that advice cannot extend it.
+    /// True if another subcommand, such as `dynamo audit`, runs this check. The output then must
+    /// not suggest commands that add flags of `dynamo check` to the current command line.
     #[arg(skip)]
     is_for_another_verb: bool,
     /// Print one JSON object per scenario, each on its own line
@@ -295,7 +296,9 @@ impl CheckArgs {
         if self.quick { check.quick() } else { check }
     }
 
-    /// The scenarios of the default suite test the code, and are written to fit the full model.
+    /// Adjusts `check` if `named` is a built-in scenario. The default scenarios test the protocol
+    /// code and are small enough for the full model. So their checks spend more states on the full
+    /// model before they turn to the abstraction, which replaces part of that code.
     fn for_suite<'a>(&self, mut check: Check<'a>, named: &Named, scenarios: usize) -> Check<'a> {
         if !is_built_in(named) {
             return check;
@@ -303,7 +306,9 @@ impl CheckArgs {
         if named.scenario.tier == Tier::Default && !self.question.with.adds() {
             check = as_test(check);
         }
-        // A shard must give the answer of the whole check, however few scenarios it gets.
+        // Try other owners of the key only if the user asked for a single scenario, to save time. A
+        // shard may get a single scenario by chance, but must give the same results as the
+        // unsharded check.
         with_other_owners(check, scenarios == 1 && self.shard.is_none())
     }
 

@@ -1,4 +1,5 @@
-//! Prints the verdicts on `[outcomes]`, and the list of `--outcomes`.
+//! Prints outcomes, which are the combinations of answers that the clients can get in one run. It
+//! prints the verdicts on a scenario's table `[outcomes]`, and the full list for `--outcomes`.
 
 use super::progress::Meters;
 use super::{CheckArgs, Interim, advice, json, limits, status};
@@ -86,7 +87,8 @@ pub(super) fn list(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     Ok(judged(false, list.is_complete))
 }
 
-/// Says which request each name stands for, and which value it writes.
+/// Returns a legend for the names in outcomes, such as `c0.1`. It says which request or operator
+/// command each name stands for, and which value each put writes.
 pub(super) fn requests(scenario: &Scenario) -> String {
     let puts = scenario.puts();
     let scenario = &NodeNumbers::of(scenario).contacts(scenario);
@@ -107,11 +109,13 @@ pub(super) fn requests(scenario: &Scenario) -> String {
             all.push(format!("{task} is {}", written(scenario, task)));
         }
     }
-    // As in a trace, `@n2` shows that the number is a node.
+    // Write `@2` as `@n2`, as traces do, so that the reader sees that the number is a node.
     paragraph("Requests: ", &all.join("; ").replace('@', "@n"))
 }
 
-/// A sentence that counts the verdicts.
+/// Returns a sentence that says how many of the verdicts on outcomes are unexpected, inconclusive
+/// or as expected. It counts only the worst kind that occurs. Returns `None` if there are no
+/// verdicts.
 pub(super) fn headline<'a>(
     verdicts: impl Iterator<Item = &'a OutcomeVerdict> + Clone,
 ) -> Option<String> {

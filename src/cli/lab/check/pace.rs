@@ -1,12 +1,15 @@
-//! Estimates how much longer a check takes, from the times at which its placements have ended.
+//! Estimates the remaining time of a check. A check searches several placements (choices of the
+//! keys' owners), so the estimate extrapolates from the times at which earlier placements finished.
 
 use dynamo_models::cluster_model::numbers::counted;
 use std::time::Duration;
 
-/// A placement that takes this many times as long as the earlier ones ends the estimate.
+/// No estimate is given once the current placement has taken more than this many times the average
+/// of the earlier ones.
 const OVERDUE: u32 = 3;
 
-/// The progress of one goal: each count of finished placements, with the time at which it was first seen.
+/// The progress of the search for one property or outcome. Each entry has a number of finished
+/// placements, and the elapsed time at which that number was first seen.
 #[derive(Default)]
 pub(super) struct Pace(Vec<(usize, Duration)>);
 
@@ -18,9 +21,11 @@ impl Pace {
         }
     }
 
-    /// The time until `all` placements have ended. `None` unless they end one by one.
+    /// Estimates the time until `all` placements are finished. Returns `None` if progress was seen
+    /// fewer than three times, or if the current placement takes far longer than the earlier ones.
     pub(super) fn left(&self, all: usize, now: Duration) -> Option<Duration> {
-        // The first placement can end long before the others begin.
+        // Ignore the first entry, because the first placement can finish long before the others
+        // begin.
         let [_, (first, began), .., (done, ended)] = self.0[..] else { return None };
         let (each, waited) = ((ended - began) / (done - first) as u32, now - ended);
         let left = (each * all.saturating_sub(done) as u32).saturating_sub(waited).max(each / 2);
@@ -28,7 +33,7 @@ impl Pace {
     }
 }
 
-/// Such as `2 minutes`.
+/// Formats `time` as a rounded number of seconds, minutes or hours, such as `2 minutes`.
 pub(super) fn roughly(time: Duration) -> String {
     match time.as_secs() as usize + 1 {
         seconds @ ..=10 => counted(seconds, "second"),

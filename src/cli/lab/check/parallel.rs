@@ -1,4 +1,4 @@
-//! Shares the threads and the memory among the scenarios of a check.
+//! Checks several scenarios in parallel, and divides the threads and the memory among them.
 
 use super::progress::Meters;
 use super::setups::StuckSetup;

@@ -18,7 +18,7 @@ use dynamo_protocol::settings::{Quorum, Settings};
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// The flags that cannot change a named scenario.
+/// The flags that only describe a new cluster. They cannot be combined with the name of a scenario.
 pub(in crate::lab) const OF_A_NEW_CLUSTER: [&str; 2] = ["config", "zones"];
 
 /// Command-line flags that describe a cluster.
@@ -64,12 +64,14 @@ pub(crate) struct Question {
     /// Print the scenario as a file that you can edit, and check nothing
     #[arg(long)]
     pub(crate) print: bool,
-    /// Whether the command lists all outcomes, in place of those that the scenario asks about.
+    /// Whether `--outcomes` was given. The command then lists all possible outcomes, and ignores
+    /// the scenario's table `[outcomes]`.
     #[arg(skip)]
     pub(in crate::lab) lists_outcomes: bool,
 }
 
-/// The value of `--faults`.
+/// The parsed value of `--faults`: its original text, the fault budgets, and the zones that are
+/// down.
 #[derive(Clone, Default)]
 pub(in crate::lab) struct FaultFlags {
     text: String,
@@ -96,7 +98,8 @@ pub(in crate::lab) fn faults(text: &str) -> Result<FaultFlags, Problem> {
 }
 
 impl Question {
-    /// Turns the settings, `--nodes` and `--faults` into choices of `--with`, for a named scenario.
+    /// Prepares the flags for changing a scenario that the user has named. Converts the cluster
+    /// settings, `--nodes` and `--faults` into the equivalent entries of `--with`, such as `r=2`.
     pub(in crate::lab) fn aim_at_a_scenario(&mut self) -> anyhow::Result<()> {
         let settings = std::mem::take(&mut self.flags.settings).0;
         let mut choices =
@@ -113,7 +116,7 @@ impl Question {
         Ok(())
     }
 
-    /// Whether the settings come from a node's file.
+    /// Whether the settings come from a node's configuration file (`--config`).
     pub(super) fn has_config(&self) -> bool {
         self.flags.config.is_some()
     }
@@ -178,7 +181,8 @@ impl Question {
             };
         mark_chosen_clients(&mut scenario);
         if cluster.nodes > MAX_NODES || has_zones {
-            // A fixed contact would have to be tried in each role, and could be down.
+            // Let each request go to any node. In a large or zoned cluster, a fixed node would have
+            // to be tried in every role (owner, fallback or neither), and it might be down.
             scenario.clients.iter_mut().flatten().for_each(|step| step.contact = None);
             scenario.note = Some("Each request may go to any node.".into());
         }
@@ -195,7 +199,8 @@ impl Question {
         scenario
     }
 
-    /// Says where the settings and the nodes come from.
+    /// Returns the sentences for the scenario's note that say where its settings and nodes come
+    /// from: a configuration file, or the defaults of this command.
     fn note(&self, has_zones: bool) -> String {
         match &self.flags.config {
             Some(file) if has_zones => format!(
@@ -227,8 +232,9 @@ impl Question {
         }
     }
 
-    /// Returns the first lines of the output if `dynamo cluster` would run other settings with the
-    /// same flags: the difference, and the command that checks those settings.
+    /// Returns a warning to print first, if this check assumes other defaults than `dynamo cluster`
+    /// uses with the same flags. The warning names the difference, and the command that checks the
+    /// settings of `dynamo cluster`.
     pub(super) fn assumption(&self) -> Option<String> {
         if self.flags.config.is_some() || !self.flags.settings.keys().any(|key| key == "n") {
             return None;
@@ -246,7 +252,8 @@ impl Question {
         Some(format!("{difference}. To check what `dynamo cluster` runs:\n  {command}\n"))
     }
 
-    /// The members of `--config` or `--zones`. Returns `None` if they have no zones.
+    /// Returns the cluster's members as `--config` or `--zones` describes them. Returns `None` if
+    /// neither flag is given, or if no member has a zone.
     fn zoned(&self, settings: &Settings) -> anyhow::Result<Option<Vec<Member>>> {
         let members =
             self.flags.zones.members(self.flags.config.as_deref())?.filter(Members::has_zones);
@@ -280,7 +287,9 @@ impl Question {
         self.bound.apply(scenario)?;
         self.with.apply(scenario)?;
         self.select_properties(scenario);
-        // A check would add the nodes too, but `--print` and the refusal need them now.
+        // If the scenario stands for a larger cluster, the changes may need more nodes in the
+        // model. The check would add them itself, but `--print` and the error for too many nodes
+        // need them now.
         refit(scenario)?;
         self.with.leave_out(scenario, !self.lists_outcomes)
     }
@@ -312,7 +321,9 @@ fn standard(cluster: Cluster, faults: Faults) -> Scenario {
     scenario
 }
 
-/// Lets the reader write too, at the writer's coordinator. The other properties keep all their gets.
+/// Adds a put to the reading client of the standard scenario, so that `no-lost-write` is checked
+/// with two writers. Both puts go to the same node. All gets stay, because the other properties
+/// need them.
 fn with_second_writer(mut scenario: Scenario) -> Scenario {
     let Settings { n, r, w, .. } = scenario.cluster.settings;
     scenario.clients[1].push(Step::at(Op::Put, Some(0)));

@@ -1,14 +1,18 @@
-//! What a summary of many scenarios says of the verdicts that it only counts.
+//! Formats the caveats for a summary of many scenarios. The summary only counts most verdicts, so
+//! without these lines the user would not learn that a `holds` is vacuous or covers only some
+//! cases.
 
 use super::is_built_in;
 use crate::lab::columns::paragraph;
 use dynamo_lab::report::suite::Named;
 use dynamo_models::check::internal::{Conclusion, placements, remarks};
 
-/// The verdicts on one scenario.
+/// The verdicts on one scenario, split into those that the summary prints (`listed`) and those that
+/// it only counts (`others`).
 pub(super) struct Unlisted<'a> {
     pub(super) named: &'a Named,
-    /// These have their own lines, with their caveats.
+    /// The verdicts that the summary prints in full. Their caveats are printed with them, and must
+    /// not be repeated.
     pub(super) listed: Vec<Conclusion>,
     pub(super) others: Vec<Conclusion>,
 }
@@ -27,8 +31,9 @@ impl Unlisted<'_> {
     }
 }
 
-/// Lists the verdicts that say little, and the caveats on a user's files. Scenarios with the same
-/// sentence share a line.
+/// Lists the counted verdicts that prove less than they seem to, such as a vacuous `holds`. For the
+/// user's own scenario files, also lists all other caveats. Scenarios with the same caveat share
+/// one line.
 pub(super) fn text(all: &[Unlisted<'_>]) -> Option<String> {
     let mut groups: Vec<(String, Vec<String>)> = Vec::new();
     for one in all {
@@ -46,7 +51,9 @@ pub(super) fn text(all: &[Unlisted<'_>]) -> Option<String> {
     (!groups.is_empty()).then(|| Vec::from_iter(groups.iter().map(line)).join("\n"))
 }
 
-/// Most built-in scenarios choose their nodes, so a count is enough.
+/// Returns a sentence that counts the built-in scenarios in which not every choice of the keys'
+/// owners was tried. It does not name them, because most built-in scenarios fix their nodes on
+/// purpose.
 pub(super) fn placements_of_the_suite(all: &[Unlisted<'_>]) -> Option<String> {
     let is_narrow =
         |it: &&Unlisted<'_>| is_built_in(it.named) && !placements(&it.others).is_empty();

@@ -1,4 +1,5 @@
-//! Shows the record of each search, for `--verbose` and `--json`.
+//! Lists the searches that a check has run, each with its effort and result, for `--verbose` and
+//! `--json`.
 
 use crate::lab::columns::paragraph;
 use dynamo_models::check::Report;
@@ -36,7 +37,8 @@ fn result(search: &Searched) -> String {
     })
 }
 
-/// Omits the times, so that the same check gives the same list.
+/// Returns the list of searches as JSON. It omits their durations, so that repeating a check gives
+/// identical output.
 pub(super) fn json(report: &Report) -> Value {
     let object = |it: &Searched| {
         json!({

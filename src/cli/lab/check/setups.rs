@@ -1,5 +1,6 @@
-//! A built-in scenario whose `setup` has become impossible. The user has changed the protocol, not the
-//! scenario, so that is an unexpected verdict and not bad input.
+//! Reports a built-in scenario whose `setup`, the scripted steps at the start of each run, cannot
+//! be executed. The scenario itself is correct, so a change to the protocol code must be the cause.
+//! The command therefore reports an unexpected verdict, and not bad input.
 
 use super::{CheckArgs, is_built_in};
 use crate::lab::colour::say_findings;
@@ -17,7 +18,7 @@ use std::collections::BTreeMap;
 pub(super) struct StuckSetup {
     name: String,
     step: String,
-    /// The steps before `step`.
+    /// The run of the setup up to `step`, which is the first step that is impossible.
     run: Trace,
 }
 
@@ -27,7 +28,8 @@ impl StuckSetup {
         Some(StuckSetup { name: name.into(), step, run })
     }
 
-    /// `None` if `error` is another one, or if the user's flags may have caused it.
+    /// Returns the impossible setup that caused `error` in a built-in scenario. Returns `None` if
+    /// the error is not about the setup, or if the user's own file or flags may have caused it.
     pub(super) fn behind(
         error: &CheckError,
         args: &CheckArgs,
@@ -64,7 +66,8 @@ impl StuckSetup {
     }
 }
 
-/// Prints the `stuck` setups, last of all. `parts` has each scenario's place in a sharded check.
+/// Prints the impossible setups in `stuck`, at the end of the output. In a sharded check, `parts`
+/// has each scenario's position in the whole job, which the JSON output needs for `dynamo merge`.
 pub(super) fn print(
     args: &CheckArgs,
     stuck: &BTreeMap<usize, StuckSetup>,

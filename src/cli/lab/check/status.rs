@@ -1,5 +1,6 @@
-//! Prints on standard error what a running check knows. Each line begins with the time in brackets.
-//! A status has at most three lines, beside the verdicts that are new.
+//! Prints status reports on standard error while a check runs, with the verdicts that are known so
+//! far. Each line begins with the elapsed time in brackets. A report has at most three lines, plus
+//! the verdicts that are new since the previous report.
 
 use super::pace::{Pace, roughly};
 use super::progress::Meters;
@@ -16,17 +17,21 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// A check of one scenario that ends within this time prints only its answer.
+/// The time before the first status report, if one scenario is checked. A faster check prints only
+/// its result.
 const PATIENCE: Duration = Duration::from_secs(3);
-/// The same for each of several scenarios, unless it has the first unexpected verdict.
+/// The time before a scenario's first status report, if several scenarios are checked. The scenario
+/// with the first unexpected verdict waits only for `PATIENCE`.
 const PATIENCE_AMONG_SEVERAL: Duration = Duration::from_secs(30);
 const SHORTEST_PAUSE: Duration = Duration::from_secs(5);
 const LONGEST_PAUSE: Duration = Duration::from_secs(600);
-/// The check searches this many times as long as it takes to sum up what it knows.
+/// Limits the cost of status updates. After computing an update, the check searches this many times
+/// as long as the update took before it computes the next one, but at most for `PATIENCE`.
 const WORK_PER_UPDATE: u32 = 100;
 
-/// Calls `run` with the check of the scenario `named`, one of `scenarios`, and prints its status
-/// meanwhile. Another thread prints, because a search can be silent for a long time.
+/// Calls `run` with `check`, and prints status reports until it returns. `named` is the scenario,
+/// and `scenarios` is the total number of scenarios of the command. A separate thread prints the
+/// reports, because a search may send no update for a long time.
 pub(super) fn during<'a, T: 'static>(
     check: Check<'a>,
     run: impl FnOnce(Check<'a>) -> T,
@@ -57,7 +62,8 @@ pub(super) fn during<'a, T: 'static>(
         paces: BTreeMap::new(),
     };
     thread::scope(|scope| {
-        // If the system refuses the thread, the check runs without a status.
+        // If the thread cannot be started, ignore the error: the check then runs without status
+        // reports.
         let printer = move || status.print(&updates, meters);
         let _ = thread::Builder::new().spawn_scoped(scope, printer);
         run(check)
@@ -69,14 +75,16 @@ struct Status<'a> {
     named: &'a Named,
     interim: &'a Interim,
     is_alone: bool,
-    /// The lines that need no repetition.
+    /// The lines that earlier status reports have printed. They are not printed again.
     told: Vec<String>,
-    /// The pace of each goal, by its name.
+    /// The progress of each property or outcome, by name. It is used to estimate the remaining
+    /// time.
     paces: BTreeMap<&'static str, Pace>,
 }
 
 impl Status<'_> {
-    /// Prints the latest update whenever a status is due, until the check drops its sender.
+    /// Receives `updates` from the check, and prints the latest one whenever a status report is
+    /// due. Returns when the check finishes and closes the channel.
     fn print(mut self, updates: &Receiver<Vec<Known>>, meters: &Meters) {
         let (began, mut all) = (Instant::now(), Vec::new());
         let mut due = if self.is_alone { PATIENCE } else { PATIENCE_AMONG_SEVERAL };
@@ -112,8 +120,10 @@ impl Status<'_> {
         }
     }
 
-    /// Whether the check has failed, and should not go on. Code that violates `refines` gets no verdict from an
-    /// abstraction, so the search for the other verdicts could take hours.
+    /// Whether the check should stop early after unexpected verdicts. With `--fail-fast`, one is
+    /// enough. A plain check of one scenario stops if `refines` and one more verdict are
+    /// unexpected. The abstraction cannot be used for code that violates `refines`, so the
+    /// remaining verdicts could take hours.
     fn gives_up(&self, all: &[Known]) -> bool {
         let failed = Vec::from_iter(all.iter().filter(|one| one.surprise.is_some()));
         let deviates = failed.iter().any(|one| one.name == Property::Refines.name());
@@ -122,7 +132,8 @@ impl Status<'_> {
         (fail_fast && !failed.is_empty()) || (is_plain && deviates && failed.len() > 1)
     }
 
-    /// A clause on the slowest of the `open` goals, if each has an estimate.
+    /// Returns a phrase with the progress and the remaining time of the slowest undecided verdict
+    /// in `open`. Returns `None` unless all of them have an estimate.
     fn estimate(&self, open: &[&Known], elapsed: Duration) -> Option<String> {
         let mut slowest = None;
         for one in open {
@@ -179,7 +190,8 @@ impl Status<'_> {
     }
 }
 
-/// The pause grows, so that the first hour adds about 30 reports to a log.
+/// Returns the time until the next status report. It grows with the elapsed time, so that the first
+/// hour prints only about 30 reports.
 fn pause(elapsed: Duration) -> Duration {
     (elapsed / 4).clamp(SHORTEST_PAUSE, LONGEST_PAUSE)
 }

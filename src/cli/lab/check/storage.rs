@@ -1,4 +1,5 @@
-//! The limit of memory, and what the output says about it and about saved searches.
+//! Determines the memory limit of a check. Also tells the user when a search reached that limit,
+//! and where an unfinished search was saved.
 
 use super::CheckArgs;
 use dynamo_lab::report::suite::Checked;

@@ -1,5 +1,7 @@
-//! Prints a summary of many scenarios. It lists the answers to `"?"`, then one line for each folder of
-//! scenarios (topic), and then suggests a next command. `surprises.rs` has printed the unexpected verdicts.
+//! Formats the summary of a check of many scenarios. It lists the verdicts that scenario files ask
+//! for with `"?"` instead of an expected verdict. Then it has one line for each topic (folder of
+//! scenarios), and suggests the next commands. Unexpected verdicts were printed earlier, by
+//! `surprises.rs`.
 
 use super::answer::{self, verdicts, way_to_see};
 use super::details::unjudged;
@@ -25,7 +27,8 @@ const GOOD_NEWS: &str = "A property that is refuted on purpose is good news. Its
 const FAIRNESS: &str = "converges is about fair runs: faults end, scripts finish, messages arrive, and \
     timers that stay set fire.";
 
-/// A longer command does not widen the column of the next commands.
+/// The maximum width of the column of suggested commands. A longer command overflows the column,
+/// instead of widening it for all lines.
 const COMMAND_CHARS: usize = 70;
 
 /// Formats the summary of `reports`. `asked` is the number of scenarios that the user requested.
@@ -127,19 +130,22 @@ fn asks((named, _): &Checked) -> bool {
     has_questions(&named.scenario)
 }
 
-/// Whether a verdict gets its own lines: it is partly known, or its scenario asks with `"?"`.
+/// Whether the summary prints the verdict `one` in full, instead of only counting it. It prints the
+/// verdicts of scenarios that ask a question with `"?"`, and inconclusive verdicts with a partial
+/// result. It repeats unexpected verdicts only with `--verbose`.
 fn is_listed(args: &CheckArgs, checked: &Checked, one: &Conclusion) -> bool {
     match one.outcome {
         Outcome::Different => args.verbose,
         Outcome::AsExpected => asks(checked),
-        // `open` lists the other properties.
+        // An inconclusive property without a partial result is only named, by the function `open`.
         Outcome::Inconclusive => {
             one.property().is_none() || one.searched.is_some() || one.theorem.is_some()
         }
     }
 }
 
-/// Prints the `listed` verdicts of a scenario.
+/// Formats the `listed` verdicts of one scenario under its name and title, with their caveats and
+/// the commands that show their runs. Returns `None` if there are none.
 fn answers(args: &CheckArgs, (named, report): &Checked, listed: &[Conclusion]) -> Option<String> {
     let mut lines = Vec::new();
     for one in listed {

@@ -1,5 +1,6 @@
-//! Prints the unexpected verdicts of several scenarios as they are found: the first with its cause and its
-//! commands, and each further one in a line.
+//! Formats the unexpected verdicts of a check of several scenarios, as soon as they are found. The
+//! first one is shown with its cause and the commands that show its run. Each further one gets a
+//! single line.
 
 use super::answer::{reservations, unreached, verdicts, way_to_see};
 use super::{CheckArgs, Interim};
@@ -14,7 +15,8 @@ pub(super) struct Surprises {
 }
 
 impl Surprises {
-    /// The text on the unexpected verdicts of `report`.
+    /// Returns the text to print for the unexpected verdicts of `report`; it is empty if there are
+    /// none. Remembers the first such verdict of the command, so that `ending` can repeat it.
     pub(super) fn add(
         &mut self,
         args: &CheckArgs,
@@ -46,7 +48,8 @@ impl Surprises {
         text
     }
 
-    /// The end of the output, if a verdict was unexpected.
+    /// Returns the last lines of the output, or `None` if no verdict was unexpected. They repeat
+    /// the first unexpected verdict, or say that `--fail-fast` stopped the check.
     pub(super) fn ending(&self, args: &CheckArgs) -> Option<String> {
         let first = self.first.as_ref()?;
         Some(if args.fail_fast {

@@ -1,4 +1,5 @@
-//! `dynamo check --why`: prints the reasons for the verdicts of one scenario.
+//! `dynamo check --why`: explains the verdicts of one scenario. It prints the changes of a setting
+//! or protocol decision that would reverse a verdict.
 
 use super::progress::Meters;
 use super::{CheckArgs, commands};
@@ -19,7 +20,9 @@ pub(super) fn check_usage(args: &CheckArgs, scenarios: usize) -> anyhow::Result<
     Ok(())
 }
 
-/// Prints each reason as soon as it is found, and the cost of each remedy once.
+/// Searches for the changes that reverse a verdict, and prints each one as soon as it is found. A
+/// change that prevents a violation has a cost, such as lower availability. That cost is printed
+/// only the first time that the change appears.
 pub(super) fn print(args: &CheckArgs, named: &Named, report: &Report) -> anyhow::Result<()> {
     say(if args.search.has_actors() { "\nWhy (by the default encoding):\n" } else { "\nWhy:\n" })?;
     let (meters, failure) = (Meters::new(1), OnceCell::new());

@@ -42,13 +42,15 @@ pub(super) fn settings(base: Settings, every: &[Every]) -> Vec<Settings> {
     })
 }
 
-/// How many nodes may be down while each kind of request is answered.
+/// Returns, as JSON, how many nodes may be down while puts still succeed, and the same number for
+/// gets.
 pub(super) fn may_be_down(cluster: &Cluster) -> Value {
     let count = |requests| may_be_down_by_rule(cluster, requests);
     json!({ "puts": count(Property::AvailableWrites), "gets": count(Property::AvailableReads) })
 }
 
-/// The rows of earlier releases lack these numbers.
+/// Formats the two table cells that say how many nodes may be down for puts and for gets. A cell is
+/// `?` if `answer` lacks the number, as the JSON output of earlier releases does.
 fn nodes_down(answer: &Value) -> [String; 2] {
     let counts = ["puts", "gets"].map(|it| answer["may-be-down"][it].as_u64());
     counts.map(|it| it.map_or("?".into(), |count| format!("{count} of {}*", answer["nodes"])))

@@ -21,7 +21,8 @@ pub(super) struct OwnerFlags {
 }
 
 impl OwnerFlags {
-    /// Adds to `down`, the sentence on how many nodes may be down, what these flags change.
+    /// Extends `down`, a sentence that says how many nodes may be down, with the stricter limits
+    /// that `--pr` and `--pw` impose. `n` is the number of owners of a key.
     pub(super) fn qualify(&self, down: String, n: u8) -> String {
         let limit = |(flag, count): (&str, Option<Count>)| {
             let owners = count.filter(|it| *it != NONE)?.of(n);

@@ -67,7 +67,10 @@ impl Like {
         }
     }
 
-    /// Makes `cluster` behave as this store does with that R and that number of nodes.
+    /// Adjusts `cluster` so that the model behaves like this database. Only Cassandra needs
+    /// changes. Its kind of read repair depends on R, unless the user chose one
+    /// (`keeps_read_repair`). The cluster also shrinks to N nodes, so that no put is forwarded:
+    /// Cassandra timestamps a put before forwarding it, and our store afterwards.
     pub(super) fn adapted(self, mut cluster: Cluster, keeps_read_repair: bool) -> Cluster {
         if matches!(self, Like::Riak) {
             return cluster;
@@ -84,7 +87,8 @@ impl Like {
         cluster
     }
 
-    /// Whether this store has the settings in which `to` differs from `from`.
+    /// Whether a user of this database could change its configuration from `from` to `to`. The
+    /// command suggests only such changes as remedies.
     pub(super) fn can_change(self, from: &Cluster, to: &Cluster) -> bool {
         let keeps_repair = to.read_repair == from.read_repair;
         match self {
@@ -137,7 +141,8 @@ impl Like {
         )
     }
 
-    /// The lines that follow a "Yes" to `promise`, if the real store can still break it.
+    /// Returns a warning to print after a "Yes" for `promise`, if the guarantee holds in our
+    /// implementation but the real database can still violate it.
     pub(super) fn caveat(self, promise: Promise) -> Option<String> {
         let vnodes = "W counts vnodes, which may share a machine. Without node_confirms, one lost disk can lose the write.";
         matches!((self, promise), (Like::Riak, Promise::NoLostWrite | Promise::DurableF))

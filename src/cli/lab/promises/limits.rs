@@ -1,4 +1,6 @@
-//! What the answers of `dynamo promises` rest on: once and briefly, or in full with `--verbose`.
+//! Formats the basis of the answers of `dynamo promises` (a proof, a rule or a search), and what
+//! they do not cover. By default this is one short paragraph. With `--verbose`, each answer has its
+//! own details.
 
 use crate::lab::columns::paragraph;
 use dynamo_models::analyses::promises::Source;
@@ -19,7 +21,8 @@ pub(super) fn of_answer(answer: &Answer) -> String {
     )
 }
 
-/// One line with all that some "Yes" among `answers` does not cover.
+/// Returns one line that lists each feature which some guarantee that holds among `answers` does
+/// not cover. Returns an empty string if there is no such feature.
 pub(super) fn of_yeses(answers: &[Answer]) -> String {
     let mut all = Vec::new();
     for feature in

@@ -239,14 +239,16 @@ impl PromisesArgs {
         format!("{}\n{}", title(&self.as_asked(cluster)), if is_chosen { "" } else { assumed })
     }
 
-    /// Adapts `cluster` to the store that `--like` names, after the other flags have changed it.
+    /// Adjusts `cluster` so that the model behaves like the database that `--like` names. Call it
+    /// after the other flags are applied, because the adjustments depend on settings such as R.
     fn as_in_store(&self, cluster: Cluster) -> Cluster {
         let is_chosen = self.settings.keys().any(|key| key == "read-repair")
             || self.every.contains(&Every::ReadRepair);
         self.like.map_or(cluster, |like| like.adapted(cluster, is_chosen))
     }
 
-    /// `cluster` with the nodes that [`Self::as_in_store`] has left out.
+    /// Returns `cluster` with the number of nodes that the user asked for. [`Self::as_in_store`]
+    /// may have reduced that number for the search.
     fn as_asked(&self, cluster: &Cluster) -> Cluster {
         Cluster { nodes: self.nodes.unwrap_or(cluster.nodes), ..*cluster }
     }

@@ -12,7 +12,8 @@ use serde_json::Value;
 /// The guarantees that concern the loss of a whole zone. Empty if the nodes have no zones.
 #[derive(Default)]
 pub(super) struct Zones {
-    /// The flag that gives the members.
+    /// The flag that describes the members (`--config` or `--zones`) with its value, for suggested
+    /// commands.
     flag: String,
     answers: Vec<ZoneAnswer>,
     /// A note to print if the `--config` file has too few or too many nodes for the cluster that
@@ -67,7 +68,8 @@ impl Zones {
     }
 }
 
-/// The settings as flags of `dynamo check`, which has other defaults for the quorum and anti-entropy.
+/// Formats `settings` as flags for a suggested `dynamo check`. It always includes `--quorum` and
+/// `--anti-entropy`, because `dynamo check` has different defaults for them.
 pub(super) fn flags(settings: &Settings) -> String {
     format!(" {}", setting_flags(settings, &["quorum", "anti-entropy"]))
 }

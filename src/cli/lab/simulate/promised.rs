@@ -1,13 +1,17 @@
-//! Makes a simulation demand what `dynamo promises` says of its settings.
+//! Makes a simulation check the guarantees that `dynamo promises` reports as proved for its
+//! settings.
 
 use dynamo_models::analyses::promises::{Promise, proved};
 use dynamo_models::scenario::Cluster;
 use dynamo_protocol::policy::Policy;
 use dynamo_sim::{Setup, Simulation};
 
-/// Adds the guarantees on reads to `holds`, if a theorem gives them for all faults of the simulation.
+/// Adds `read-your-writes` and `regular` to the properties that must hold in `simulation`, if a
+/// theorem proves them for its settings and its number of lost disks. A property that the setup
+/// already lists is left as it is.
 pub(super) fn demand(simulation: &mut Simulation) {
-    // The theorems need a fixed layout, and requests with the cluster's R and W.
+    // Skip simulations with `[changes]`. The theorems assume that the membership stays fixed, and
+    // that all requests use the cluster's R and W.
     if simulation.changes.is_some() {
         return;
     }
@@ -23,7 +27,8 @@ pub(super) fn demand(simulation: &mut Simulation) {
     }
 }
 
-/// The most disks that one run loses.
+/// Returns the maximum number of disks that one run of `setup` can lose, by random and by scheduled
+/// faults together.
 fn lost_disks(setup: &Setup) -> u8 {
     let crashes = setup.faults.crashes.as_ref().filter(|crashes| crashes.erase > 0.0);
     let random = crashes.map_or(0, |crashes| u64::from(crashes.disk_losses));

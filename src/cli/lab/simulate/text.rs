@@ -52,7 +52,8 @@ fn head(sum: &Sum) -> String {
     )
 }
 
-/// Says so if the load has ended before its number of requests.
+/// Returns a warning if the time limit of the load ended the runs before the clients had sent the
+/// configured number of requests. Otherwise returns an empty string.
 fn shortfall(sum: &Sum) -> String {
     let load = &sum.setup.load;
     match load.requests {

@@ -1,4 +1,4 @@
-//! Connects this process to the other workers of a search.
+//! Connects this process to the other worker processes of a distributed search.
 
 use super::{Large, Workers};
 use crate::{BAD_USAGE, is_interrupted, tell};
@@ -38,7 +38,9 @@ impl Large {
         let has_time = deadline.is_none_or(|deadline| Instant::now() < deadline);
         match &result {
             Ok(_) => team.finish(),
-            // A frozen child would never exit. So after the deadline, the children are dropped and killed.
+            // The connection to a worker was lost. Before the deadline, wait for the children to
+            // learn whether one has failed. After the deadline, do not wait, because a frozen child
+            // would never exit. Returning drops `children`, which kills them.
             Err(error)
                 if has_time
                     && matches!(
