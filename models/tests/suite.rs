@@ -180,8 +180,8 @@ const PREVENTING: [&str; 11] = [
     "resize-down-refused",
     "resize-down-second-change",
     "resize-down-w1",
-    // In the next scenario, one node receives no gossip, so the layout change must never get past
-    // its proposal.
+    // In the next two scenarios, a node receives no gossip. The layout change waits for that node,
+    // so it must never get past its proposal.
     "down-ends-a-refill",
     "join-ghost",
     "joins-without-seed",

@@ -20,7 +20,8 @@ mod store;
 mod terminal;
 mod unused;
 
-/// A production build has none of the lab's subcommands.
+/// An empty stand-in for the module `lab`. A build without the feature `lab`, as used in
+/// production, has no subcommands for checking, simulating or fault injection.
 #[cfg(not(feature = "lab"))]
 mod lab {
     #[derive(clap::Subcommand)]
@@ -173,7 +174,7 @@ fn heed_interruptions() -> anyhow::Result<()> {
     signals::on_stop(interrupt)
 }
 
-/// Stops all long work, like Ctrl-C.
+/// Asks all long-running work in this process to stop, just as Ctrl-C does.
 fn interrupt() {
     INTERRUPTED.store(true, Ordering::Relaxed);
 }
@@ -182,7 +183,8 @@ fn is_interrupted() -> bool {
     INTERRUPTED.load(Ordering::Relaxed)
 }
 
-/// Warns of zones whose names look alike, once in a process.
+/// Warns if two zone names are so similar that one is probably a typo. A process prints these
+/// warnings only once.
 fn warn_of_zones<'a>(zones: impl IntoIterator<Item = &'a String>) {
     static HAS_WARNED: AtomicBool = AtomicBool::new(false);
     let warnings = dynamo_text::internal::similar_zones(zones);

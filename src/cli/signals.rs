@@ -8,7 +8,8 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// Signals within this time count as one: `timeout` signals the process, and then its group.
+/// A second signal within this time counts as a copy of the first, and does not force an exit. The
+/// `timeout` command sends its signal twice: to the process, and then to the process group.
 const SAME_SIGNAL: Duration = Duration::from_millis(100);
 
 /// Calls `stop` on a background thread when SIGINT, SIGTERM or SIGHUP arrives. SIGHUP is
@@ -19,7 +20,8 @@ pub(super) fn on_stop(stop: impl FnOnce() + Send + 'static) -> Result<()> {
     let hangup = (is_ignored(SIGHUP) == Some(false)).then_some(SIGHUP);
     let signals = Signals::new([SIGINT, SIGTERM].into_iter().chain(hangup));
     let mut signals = signals.context("cannot listen for Ctrl-C")?;
-    // `stop` may block, so it has a thread of its own.
+    // Run `stop` on its own thread, because it may block. The thread that receives signals must
+    // stay free to handle a second Ctrl-C.
     let (sender, receiver) = mpsc::channel();
     thread::Builder::new().spawn(move || receiver.recv().map(|()| stop()))?;
     thread::Builder::new().spawn(move || {
@@ -27,7 +29,9 @@ pub(super) fn on_stop(stop: impl FnOnce() + Send + 'static) -> Result<()> {
         for signal in signals.forever() {
             let _ = sender.send(());
             if signal != SIGHUP && first.get_or_insert_with(Instant::now).elapsed() > SAME_SIGNAL {
-                // The signal's default action would not end process 1 of a container.
+                // Exit explicitly, with the code that shells report for this signal. Raising the
+                // signal again would not work in a container, because the kernel does not apply a
+                // signal's default action to process 1.
                 signal_hook::low_level::exit(128 + signal);
             }
         }

@@ -1,5 +1,6 @@
-//! Lets the value of a flag have the spellings that a name has in a file: capitals, `_` for `-`, and
-//! `true` for `on`. Keys, paths and other texts of the user stay as they are.
+//! Lets flags accept the same alternative spellings of a named value as configuration files do:
+//! upper case, `_` for `-`, and `true` for `on`. For example, `--quorum STRICT` means
+//! `--quorum strict`. Free-form values, such as keys and paths, are not changed.
 
 use clap::{Arg, Command};
 use dynamo_protocol::internal::plain;
@@ -8,7 +9,8 @@ use dynamo_text::internal::switch;
 use std::any::TypeId;
 use std::ffi::OsString;
 
-/// Rewrites the names in a command line, before clap parses it.
+/// Rewrites each named flag value in the command line `words` to its standard spelling. This must
+/// run before clap parses the command line.
 pub(crate) fn normalise(mut command: &Command, words: &mut [OsString]) {
     let mut pending = None;
     for word in words.iter_mut().skip(1).take_while(|word| **word != "--") {
@@ -42,7 +44,8 @@ fn spelled(flag: &Arg, value: &str) -> String {
     name.parse().map_or(name, |is_on| switch(is_on).into())
 }
 
-/// The types of flags that take a name, but do not list their names for clap.
+/// The types of flag values that are names from a fixed set, but whose possible values clap does
+/// not know. `spelled` recognises such flags by their type instead.
 const NAMED: &[fn() -> TypeId] = &[
     TypeId::of::<Quorum>,
     #[cfg(feature = "lab")]

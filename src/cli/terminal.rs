@@ -1,6 +1,7 @@
 //! Fits text to the width of the terminal.
 
-/// The columns of the terminal on standard output, if there is one.
+/// Returns the terminal's width in characters, but at least 40. Returns `None` if standard output
+/// is not a terminal.
 pub(crate) fn columns() -> Option<u16> {
     terminal_size::terminal_size_of(std::io::stdout()).map(|(width, _)| width.0.max(40))
 }
@@ -10,13 +11,15 @@ pub(crate) fn width() -> u16 {
     columns().unwrap_or(u16::MAX).min(100)
 }
 
-/// Breaks each line that is too long for the terminal at a space.
+/// Wraps the lines of `text` at spaces, so that they fit the terminal. Returns `text` unchanged if
+/// standard output is not a terminal.
 pub(crate) fn fitted(text: &str) -> String {
     let Some(columns) = columns() else { return text.into() };
     Vec::from_iter(text.split('\n').map(|line| folded(line, columns.into()))).join("\n")
 }
 
-/// A line with a command stays whole, so that the command can be copied.
+/// Wraps one line to `columns` characters, and indents the continuation lines. A line that contains
+/// a `dynamo` command is not wrapped, so that the user can copy the command.
 fn folded(line: &str, columns: usize) -> String {
     let indent = line.len() - line.trim_start().len();
     let (mut rest, mut text) = (line.to_string(), String::new());

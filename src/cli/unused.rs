@@ -1,8 +1,8 @@
-//! Warns of flags that have no effect beside the other arguments of a command.
+//! Warns about flags that have no effect in combination with the other arguments of a command.
 //!
-//! Scripts may already pass these combinations, so they are not refused. Give a new flag a
-//! `conflicts_with` instead. `requires` is not enough: clap drops it if the required flag conflicts
-//! with another given flag.
+//! These combinations are not errors, because existing scripts may already use them. For a new
+//! flag, reject the combination with clap's `conflicts_with` instead. `requires` is not enough:
+//! clap ignores it if the required flag conflicts with another flag that was given.
 
 use Condition::{If, With, Without};
 use Flags::{AllBut, These};
@@ -13,11 +13,13 @@ use std::path::Path;
 enum Condition {
     With(&'static str),
     Without(&'static str),
-    /// The end of the warning, and a test of the arguments.
+    /// A custom condition: the words that describe it in the warning, such as `on saved traces`,
+    /// and a function that tests it on the arguments.
     If(&'static str, fn(&ArgMatches) -> bool),
 }
 
-/// Long names of flags, separated by spaces.
+/// A set of flags: the listed ones, or all except the listed ones. The text has their long names,
+/// separated by spaces.
 enum Flags {
     These(&'static str),
     AllBut(&'static str),

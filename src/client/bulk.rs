@@ -2,13 +2,15 @@
 //!
 //! **A scan** asks every member for the same span of keys, and merges their copies. An acknowledged
 //! write is on W nodes, as an object or as a hint. A hint can turn into an object on its owner
-//! during the scan, so the scan reads hints before objects. Only a cleanup does the reverse, and a
-//! node returns the objects that wait for its cleanup with its hints. All members must answer under the same layout, because old owners drop their
-//! copies when a layout change ends.
+//! during the scan, so the scan reads hints before objects. An object turns into a hint only in a
+//! cleanup, when a node gives away keys that it no longer owns. A node therefore returns the
+//! objects that await cleanup together with its hints. All members must answer under the same
+//! layout, because old owners drop their copies when a layout change ends.
 //!
-//! A scan of many pages must not chase the keys that clients add. So each member gives it a *horizon*,
-//! and omits newer records from the later pages. An earlier write can move into a new record, as from
-//! a hint. `src/shell/node/bulk/eras.rs` shows that a member never omits such a record.
+//! A scan of many pages must end even if clients keep adding keys. So each member gives the scan a
+//! *horizon*, which marks the point at which the scan began, and omits newer records from the later
+//! pages. An older write can move into a new record, for example when a hint is delivered.
+//! `src/shell/node/bulk/eras.rs` shows that a member never omits such a record.
 //!
 //! **An import** sends each object to all of its owners, which merge it. An import is therefore
 //! safe to repeat, and never undoes a later write.
@@ -50,7 +52,8 @@ pub struct Bulk {
     /// these members, unless too few other members answer.
     absent: BTreeSet<NodeId>,
     missed: BTreeSet<String>,
-    /// The members that have answered an import.
+    /// The members that have accepted an import request from this client. Any other member first
+    /// gets an empty import (see `import_once`).
     reached: BTreeSet<NodeId>,
     versioning: Option<Versioning>,
     /// The only node that scans read; `None` if they read all members.
@@ -139,9 +142,9 @@ impl Bulk {
         &self.missed
     }
 
-    /// Returns a name that identifies the cluster and its current members. The name includes the
-    /// addresses of the layout, so two clusters with equal settings get different names. A restored
-    /// copy can have the name of its original.
+    /// Returns a name that identifies the cluster and its current members. The name includes a hash
+    /// of the addresses in the layout, so two clusters with equal settings get different names. A
+    /// cluster that was restored from a backup can have the same name as the original.
     pub fn name_of_cluster(&self) -> String {
         let addresses =
             self.membership.current().members().iter().map(|member| member.address.as_str());
@@ -193,7 +196,9 @@ impl Bulk {
         }
     }
 
-    /// Reads objects before hints, because a former member turns its objects into hints.
+    /// Reads one page of the objects and hints on the single `node`. Unlike a normal scan, it reads
+    /// the objects first. A former member turns its objects into hints, so the other order could
+    /// miss a key that is converted between the two reads.
     fn scan_one(&mut self, node: NodeId, span: &Span, horizons: &mut Horizons) -> Result<Copies> {
         let mut copies = Copies::default();
         for hints in [false, true] {
@@ -231,7 +236,8 @@ impl Bulk {
         Ok((absent.len() < holders.into()).then_some(copies))
     }
 
-    /// Returns the page of each member that answers.
+    /// Sends `scan` to every member, and returns the page of each member that answers. Asks a
+    /// member again if `horizons` does not accept its answer as a page.
     fn pages(&mut self, scan: &Scan, horizons: &mut Horizons) -> Result<BTreeMap<NodeId, Page>> {
         let (mut pages, mut open) = (BTreeMap::new(), Vec::from_iter(self.members().into_keys()));
         while !open.is_empty() {
@@ -284,8 +290,10 @@ impl Bulk {
                 shares.entry(*owner).or_default().push(entry.clone());
             }
         }
-        // Send an empty import before a large one. A node accepts frames over 2 MiB only from an
-        // address that has imported before. And the first answer tells whether the node reads stamps.
+        // Send an empty import first if this import is large, or if an owner has not accepted an
+        // import from this client yet. A node accepts frames over 2 MiB only from an address that
+        // has imported before. The answer also reveals whether the node can read cluster stamps,
+        // the cluster ids on requests, which older releases cannot.
         let nothing = shares.keys().map(|owner| (*owner, Vec::new())).collect();
         let bytes: usize = objects.iter().map(|(_, object)| object.value_bytes()).sum();
         if bytes > 1 << 19 || shares.keys().any(|owner| !self.reached.contains(owner)) {
@@ -326,7 +334,8 @@ impl Bulk {
                 for (node, frame) in &open {
                     for address in &members[node] {
                         self.caller.address_puts(*address, *node);
-                        // If the send queue is full, it still has the previous copy of this frame.
+                        // Ignore the error of a full send queue. The queue then still holds the
+                        // previous copy of this frame, so the frame will be sent anyway.
                         _ = self.caller.queue(*address, frame);
                     }
                 }

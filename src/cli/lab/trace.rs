@@ -104,14 +104,15 @@ enum Format {
     Shiviz,
 }
 
-/// The value of `--faults`.
+/// The value of `--faults`: either a number of further faults of any kind, for `--from`, or a
+/// budget for each kind, such as `crashes=1`.
 #[derive(Clone)]
 enum TraceFaults {
     Further(u8),
     Budgets(Box<FaultFlags>),
 }
 
-/// The numbers of further faults that `--from` can search.
+/// The plain numbers that `--faults` accepts. Each of them requires `--from`.
 const COUNTS: [&str; 5] = ["0", "1", "2", "3", "4"];
 
 fn faults(text: &str) -> anyhow::Result<TraceFaults> {
@@ -159,7 +160,8 @@ pub(crate) fn run(mut args: TraceArgs) -> anyhow::Result<ExitCode> {
     for caveat in caveats(&verdicts) {
         eprintln!("{}", paragraph("", &caveat));
     }
-    // The caveats of a verdict include the remarks.
+    // Print the remarks on easily misunderstood settings. If there are verdicts, their caveats
+    // above have already included these remarks.
     if verdicts.is_empty()
         && let Found::Trace(run) = &found
     {
@@ -173,7 +175,8 @@ pub(crate) fn run(mut args: TraceArgs) -> anyhow::Result<ExitCode> {
     args.show(found)
 }
 
-/// A run that reaches all mechanisms of `reaches`, or else one of them.
+/// Searches for an example run that shows all mechanisms in the scenario's `reaches` list. If it
+/// finds none, searches for a run that shows just one of them.
 fn run_that_succeeds(finder: &mut Finder<'_>, scenario: &Scenario) -> Result<Found, ModelError> {
     let mut found = finder.example(scenario, &scenario.reaches)?;
     for &mechanism in &scenario.reaches {
@@ -181,7 +184,8 @@ fn run_that_succeeds(finder: &mut Finder<'_>, scenario: &Scenario) -> Result<Fou
             break;
         }
         match finder.example(scenario, &[mechanism])? {
-            // An inconclusive result stays so.
+            // No run reaches this mechanism. Keep the earlier result, because it may be
+            // inconclusive, and `Holds` would hide that.
             Found::Holds => {}
             other => found = other,
         }
@@ -190,7 +194,8 @@ fn run_that_succeeds(finder: &mut Finder<'_>, scenario: &Scenario) -> Result<Fou
 }
 
 impl TraceArgs {
-    /// The flags that mean the same as in `dynamo check`.
+    /// Moves the flags that `dynamo trace` shares with `dynamo check` into a `Question`, so that
+    /// both commands build their scenario in the same way.
     fn take_question(&mut self) -> anyhow::Result<Question> {
         let mut question = Question {
             flags: std::mem::take(&mut self.cluster),
@@ -208,7 +213,8 @@ impl TraceArgs {
         Ok(question)
     }
 
-    /// The scenario, and its name for errors.
+    /// Loads the named scenario and applies the flags to it, or builds a scenario from the flags
+    /// alone. Also returns a name for it, for use in error messages.
     fn input(&self, question: &Question) -> anyhow::Result<(Scenario, String)> {
         let Some(name) = &self.scenario else {
             return Ok((question.scenario()?.context("name a scenario")?, "the flags".into()));

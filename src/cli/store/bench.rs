@@ -115,7 +115,8 @@ fn measure(args: &BenchArgs, found: &Found) -> Result<Outcome> {
 
 fn clients(args: &BenchArgs, found: &Found) -> Result<Vec<Box<dyn Store>>> {
     let contact @ Contact { timeout, .. } = &args.contact;
-    // The clients of dead nodes would all move to one live node.
+    // Find the nodes that answer, and spread the clients evenly over only those. Clients that were
+    // assigned to dead nodes would all fail over to the same live node, and overload it.
     let caller = &mut contact.sealing.caller(NOBODY)?;
     let live = ask_until(caller, &found.nodes, *timeout, |_| Some(PING_TIMEOUT));
     let mut all: Vec<Box<dyn Store>> = Vec::new();
@@ -132,7 +133,8 @@ fn clients(args: &BenchArgs, found: &Found) -> Result<Vec<Box<dyn Store>>> {
     Ok(all)
 }
 
-/// A client that prefers `node`, which is one of `found`.
+/// Creates one benchmark client for the cluster. The client prefers to send its requests to `node`,
+/// which must be one of the nodes in `found`.
 fn dynamo(args: &BenchArgs, found: &Found, node: Option<&SocketAddr>) -> Result<Dynamo> {
     let mut client = args.contact.client(found)?;
     while node.is_some_and(|it| *it != client.node()) {

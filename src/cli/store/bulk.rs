@@ -158,7 +158,8 @@ pub(crate) fn export(args: ExportArgs) -> Result<ExitCode> {
     let done = work();
     progress.finish_and_clear();
     tell_missed(&cluster);
-    // After a failed sync, the kernel may show lines that it has dropped. `--resume` would trust them.
+    // If the sync fails, tell the user to start again instead of resuming. The page cache may still
+    // show lines that never reached the disk, and `--resume` would take them as written.
     if let Some(Err(error)) = file.as_ref().map(File::sync_all) {
         let advice = "delete it, and export to a new file on a working disk";
         return fail(&anyhow!("{name} may not be on disk: {error}; {advice}"), args.json);

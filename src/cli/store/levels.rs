@@ -30,8 +30,9 @@ pub(super) struct WriteLevel {
 }
 
 impl WriteLevel {
-    /// Returns a warning if `local-quorum` is one replica of `key`, and the cluster's W is more.
-    /// `status` fetches the layout from the node that took the write.
+    /// Returns a warning if a `local-quorum` write of `key` waits for only one replica, although
+    /// the cluster's W is larger. One lost disk could then lose the write. The function `status`
+    /// fetches the layout from the node that coordinated the write.
     pub(super) fn warning(
         &self,
         key: &Key,

@@ -38,11 +38,13 @@ fn promises(founding: &Settings, now: Replication, nodes: usize, file: &Path) ->
     format!("{promises}\nto see why: dynamo promises --config {}{flags}", file.display())
 }
 
-/// Prepares the process for one thread for each client.
+/// Prepares the process for many clients, each with its own thread. Raises the limit on open files,
+/// and reduces the memory that each thread uses.
 fn allow_many_clients() {
     allow_many_files();
-    // Each thread uses a small part of its own heap. With huge pages, the kernel clears and keeps all
-    // of that heap, which is over 1 MB. A failure costs only that memory.
+    // Turn off transparent huge pages. Each thread has its own heap and uses little of it. With
+    // huge pages, the kernel would zero the whole heap and keep it in memory, over 1 MB for each
+    // thread. Ignore a failure, because it only costs that memory.
     #[cfg(target_os = "linux")]
     let _ = rustix::thread::disable_transparent_huge_pages(true);
 }

@@ -57,23 +57,26 @@ fn share_between(start: Position, end: Position) -> f64 {
     if length == 0 { 1.0 } else { share(length) }
 }
 
-/// Cuts the ring at the boundaries of both rings. Returns the start and the end of each range.
+/// Splits the ring at every range boundary of `old` and of `new`. Within each resulting range, all
+/// keys have the same old owners and the same new owners. Returns the start and the end of each
+/// range.
 fn common_ranges(old: &Ring, new: &Ring) -> Vec<(Position, Position)> {
     let starts = BTreeSet::from_iter(old.starts().chain(new.starts()));
     starts.iter().copied().zip(starts.iter().copied().cycle().skip(1)).collect()
 }
 
-/// All work that a layout change causes.
+/// The data that nodes must fetch and may delete because of a layout change.
 #[derive(Default)]
 pub(super) struct Traffic {
-    /// The ranges that the second node of each pair fetches from the first.
+    /// For each pair `(from, to)`, the ranges that node `to` fetches from node `from`.
     pub(super) fetches: BTreeMap<(NodeId, NodeId), Move>,
     /// The ranges that each node stops storing.
     pub(super) drops: BTreeMap<NodeId, Move>,
 }
 
-/// A new owner of a range fetches it from all old owners. If N, R or W changes (`is_resize`), the
-/// owners that stay do so too.
+/// Computes which ranges each node fetches and drops when the ring changes from `old` to `new`. A
+/// new owner of a range fetches it from all old owners. If N, R or W changes (`is_resize`), the
+/// remaining owners also fetch the range from the other old owners.
 pub(super) fn traffic(old: &Ring, new: &Ring, is_resize: bool) -> Traffic {
     let mut traffic = Traffic::default();
     for (start, end) in common_ranges(old, new) {
@@ -91,7 +94,9 @@ pub(super) fn traffic(old: &Ring, new: &Ring, is_resize: bool) -> Traffic {
     traffic
 }
 
-/// `members` are those of both rings.
+/// Returns each range whose replica moves when the ring changes from `old` to `new`, with the node
+/// that it moves from and the node that it moves to. `members` has the members of the old ring and
+/// of the new ring, and supplies their zones.
 pub(super) fn moved_ranges(old: &Ring, new: &Ring, members: [&[Member]; 2]) -> Vec<Moved> {
     let [old_zones, new_zones] =
         members.map(|all| BTreeMap::from_iter(all.iter().map(|it| (it.id, &it.zone))));
@@ -103,8 +108,9 @@ pub(super) fn moved_ranges(old: &Ring, new: &Ring, members: [&[Member]; 2]) -> V
         let before = old.preference_list_at(start);
         let first = before.primaries()[0];
         let (had, has) = (owners(before), owners(new.preference_list_at(start)));
-        // Pair each owner that joins with one that leaves, in its own zone if it can. If N grows, more
-        // owners join than leave, and the range's first owner is shown as their source.
+        // Pair each new owner of this range with a former owner, preferably one in the same zone.
+        // If N grows, there are more new owners than former ones. The range's first owner is then
+        // shown as the source of the rest.
         let (mut leaving, mut joining) = (&had - &has, &has - &had);
         joining.retain(|&to| {
             let near =

@@ -178,8 +178,9 @@ fn is_of_another_cluster(connect: &ConnectArgs, nodes: &Found, loaded: &Loaded, 
     is_other
 }
 
-/// Fails if a blind write could replace a current value. Only dotted version vectors always keep
-/// that value as a sibling (museum bug A1).
+/// Fails if a blind write, which is one without a context, could replace a value that the user has
+/// not read. Only dotted version vectors always keep such a value as a sibling (see
+/// `dynamo museum A1`).
 fn check_blind_write(connect: &ConnectArgs, client: &mut Client, key: &Key) -> Result<()> {
     let (context, has_value) = read_context(connect, client, key).context("cannot read the key")?;
     if has_value && !matches!(context, versions::Context::Dotted(_)) {
@@ -210,7 +211,9 @@ fn read_context(
     }
 }
 
-/// Says what a blind write has done. `has_dots` is `None` if the node does not report it.
+/// Returns the message for a successful blind write or delete (one without a context). Its effect
+/// depends on `has_dots`: whether the cluster uses dotted version vectors, or `None` if the node
+/// did not report that.
 fn blind_text(stored: &str, has_dots: Option<bool>, is_delete: bool) -> String {
     let verb = if is_delete { "deletes" } else { "replaces" };
     match has_dots {

@@ -33,7 +33,8 @@ const ROUNDS: u32 = 20;
 /// for up to [`ROUNDS`] polls. In all other cases the pause is ten times as long.
 const PAUSE: Duration = Duration::from_millis(25);
 
-/// Between two polls, the comparison of keys may take this many times as long as a poll and its pause.
+/// The time allowed for comparing keys between two status polls, as a multiple of the duration of
+/// one poll and its pause. Keys are compared in the ranges whose hashes differ between replicas.
 const POLLS_A_COMPARISON: u32 = 4;
 
 /// The maximum number of nodes that are queried at once. Each takes a thread and a socket.
@@ -138,7 +139,8 @@ impl StatusArgs {
             .is_none_or(|name| Cluster::of(status).is_some_and(|it| it.is_called(name)))
     }
 
-    /// Fails if only other clusters than that of `--cluster` have answered.
+    /// Fails if `--cluster` is given and nodes answered in this `round` of polling, but all of them
+    /// belong to other clusters.
     fn check(&self, round: &Round) -> Result<()> {
         let answers = || round.iter().filter_map(|(node, status)| Some((*node, status.as_ref()?)));
         if let Some(name) = self.wanted.name()
@@ -150,8 +152,9 @@ impl StatusArgs {
         Ok(())
     }
 
-    /// Drops the answers of other clusters than that of `--cluster`. If such a node has a member's
-    /// address, the member does not answer.
+    /// Removes from `round` the answers of nodes that do not belong to the cluster that `--cluster`
+    /// names. If such a node uses the address of one of our members, that member is recorded as not
+    /// answering.
     fn without_others(&self, round: Round) -> Round {
         let answers = round.iter().filter_map(|(node, status)| Some((*node, status.as_ref()?)));
         let ours = answers.filter(|(_, status)| self.accepts(status));
@@ -168,7 +171,7 @@ impl StatusArgs {
 #[derive(Default)]
 struct Targets {
     nodes: Vec<SocketAddr>,
-    /// The given hosts that have no address.
+    /// The given hosts whose names could not be resolved to an address.
     unresolved: Vec<Host>,
 }
 
@@ -207,14 +210,16 @@ fn survey(args: &StatusArgs, names: &Names) -> Result<(Survey, Vec<Host>)> {
             let until = Instant::now() + POLLS_A_COMPARISON * began.elapsed();
             let until = if compares_again { until } else { until.min(end) };
             bulk = compare(args, &mut survey, bulk, until);
-            // A failure may have taken a whole timeout, so only `--wait` tries again.
+            // If the comparison failed, try it again only while `--wait` has time left, because
+            // each failed attempt can take a whole timeout.
             compares_keys = bulk.is_some() || Instant::now() < end;
         }
     }
 }
 
-/// Compares the keys of the ranges that differ. Returns the connection for the next call, or `None`
-/// if a member is silent or runs an earlier release.
+/// Compares the replicas key by key in the ranges whose hashes differ, and records the result in
+/// `survey`. Stops at the time `until`. Returns the connection, for reuse as `bulk` in the next
+/// call. Returns `None` if a member does not answer or runs an older release.
 fn compare(
     args: &StatusArgs,
     survey: &mut Survey,
@@ -262,7 +267,9 @@ fn default_nodes() -> Result<Vec<Host>> {
     known.collect()
 }
 
-/// Returns all members, or the given nodes if the user asks only for them or none of them answers.
+/// Returns the nodes to poll. Normally these are all members of the cluster, as a given node
+/// reports them. They are just the given nodes if the user named them with `--node` and without
+/// `--wait`, or if none of them answers.
 fn nodes_to_ask(args: &StatusArgs, names: &Names) -> Result<Targets> {
     if !args.asks_named_nodes() {
         let are_all_known = args.wanted.await_names(names);
@@ -288,8 +295,9 @@ fn given(args: &StatusArgs, names: &Names) -> Result<Targets> {
     Ok(targets)
 }
 
-/// A cluster listens on IPv4 or on IPv6, and a name may have both. Keeps the family that answers, or
-/// else IPv4.
+/// Reduces the `addresses` of one host to either IPv4 or IPv6. A host name may resolve to both, but
+/// a cluster listens on only one, so the other addresses would be reported as dead nodes. Keeps the
+/// family on which a node answers, or IPv4 if none does.
 fn of_one_family(args: &StatusArgs, mut addresses: Vec<SocketAddr>) -> Result<Vec<SocketAddr>> {
     if addresses.iter().any(SocketAddr::is_ipv4) && addresses.iter().any(SocketAddr::is_ipv6) {
         let first = |answers: &Answers| {
@@ -306,8 +314,11 @@ fn of_one_family(args: &StatusArgs, mut addresses: Vec<SocketAddr>) -> Result<Ve
 }
 
 /// Returns the addresses of all members, according to the first node in `known` that answers, or
-/// `None` if none answers. Adds the nodes that the user has named, if they are on the other
-/// side of a split, or of another cluster that `--cluster` does not rule out.
+/// `None` if none answers.
+///
+/// The result also includes any other node that the user named and that serves apart from those
+/// members, so that the status reveals the problem. Such a node is on the other side of a split
+/// cluster, or belongs to another cluster that `--cluster` does not exclude.
 fn members(args: &StatusArgs, known: &[SocketAddr]) -> Result<Option<Vec<SocketAddr>>> {
     let sealing = &args.sealing;
     let are_named = !args.nodes.is_empty() || std::env::var_os("DYNAMO_NODES").is_some();
@@ -332,8 +343,9 @@ fn members(args: &StatusArgs, known: &[SocketAddr]) -> Result<Option<Vec<SocketA
     Ok(None)
 }
 
-/// Whether a node serves as a member, although `known` does not list it. A node that is still
-/// leaving does not count.
+/// Whether the node with the given report considers itself a serving member, although the
+/// membership `known` does not list it. The cluster has then split, or the node belongs to another
+/// cluster. A node that is still in the process of leaving does not count.
 fn serves_apart(Members { me, membership, .. }: &Members, known: &Membership) -> bool {
     let stays = membership.change().map_or(membership.current(), |it| &it.layout).has(me.id);
     let serves = stays && membership.current().has(me.id);
@@ -367,7 +379,8 @@ fn table(all: &[(String, Option<&Status>)]) -> Table {
     table
 }
 
-/// The name of the node at `address`, as the column of suspects has it. Its peers know that of a silent node.
+/// Returns the name of the node at `address`. If the node answered, the name comes from its status
+/// `own`. Otherwise it comes from the member lists of the other nodes in `all`.
 fn name_at(
     address: &str,
     own: Option<&Status>,

@@ -1,7 +1,9 @@
-//! Where a client finds the members of its cluster.
+//! The network addresses at which a client reaches the members of its cluster.
 //!
-//! The layout of a restored copy has the addresses of its original, which may still run. Only a
-//! node's address book can tell. So [`Addresses`] come from a node's status, and never from a layout.
+//! The addresses in a layout can be wrong. For example, a cluster that was restored from a backup
+//! has the layout of the original cluster, which may still run at those addresses. Only the nodes
+//! know where their peers really are. So [`Addresses`] are always built from a node's status, which
+//! includes that knowledge, and never from a layout alone.
 
 use crate::wire::status::Status;
 use dynamo_protocol::ids::NodeId;
@@ -11,14 +13,17 @@ use std::net::SocketAddr;
 
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Addresses {
-    /// A member has two addresses while a change moves it, and none if the node cannot find it.
+    /// The addresses of each member. A member has two while a layout change alters its address, and
+    /// none if the reporting node does not know where it is.
     members: BTreeMap<NodeId, BTreeSet<SocketAddr>>,
-    /// The members for which the node has corrected its layouts.
+    /// The members whose address differs from the one in the layout, according to a node's report.
     moved: BTreeSet<NodeId>,
 }
 
 impl Addresses {
-    /// Reads the address book of the node at `asked`. `status` must answer `Digests::Layout`.
+    /// Builds the members' addresses from the `status` of the node at `asked`. It starts with the
+    /// addresses in the node's layouts, and replaces those that the node reports as moved. `status`
+    /// must be the answer to a request with `Digests::Layout`.
     pub fn told_by(asked: SocketAddr, status: &Status) -> Addresses {
         let Some(known) = status.members.as_ref().map(|it| &it.membership) else {
             return Addresses::default();
@@ -44,8 +49,9 @@ impl Addresses {
         self.members.values().flatten().copied()
     }
 
-    /// Takes the corrections of another node, and returns whether any is new. A member moves only
-    /// once, so that a caller does not retry forever if nodes disagree about its address.
+    /// Adopts the addresses that `other` reports as moved, and returns whether any of them is new.
+    /// A member's known address is replaced at most once. Otherwise a caller that retries after
+    /// each correction would loop forever if two nodes disagree about an address.
     pub(crate) fn correct(&mut self, other: &Addresses) -> bool {
         let mut has_news = false;
         for &node in &other.moved {

@@ -1,8 +1,10 @@
-//! The addresses that a client was given, and the cluster that they must lead to. All connections of
-//! a gateway share one book.
+//! A client's address book: the node addresses that the client was given, and the cluster to which
+//! they must belong. It keeps requests away from an address that another cluster has taken over.
+//! All connections of a Redis gateway share one book.
 //!
-//! The book follows a new cluster only if all its addresses answer as the new one, and no known
-//! member answers as the old one. If the user has named a cluster, the book takes no other.
+//! The book switches to a new cluster only if all given nodes answer as members of the new cluster,
+//! and no known member answers for the old one. If the user has named a cluster, the book never
+//! accepts a cluster of another name.
 
 mod addresses;
 mod survey;
@@ -22,7 +24,8 @@ use std::time::Duration;
 /// One of the addresses that the client was given.
 struct Entry {
     address: SocketAddr,
-    /// The cluster that last answered there.
+    /// The cluster of the node that last answered at this address; `None` if no node has answered
+    /// yet.
     cluster: Option<LayoutHash>,
     is_silent: bool,
 }
@@ -43,8 +46,9 @@ impl Book {
         Book { entries, wanted, cluster: None, members: BTreeSet::new() }
     }
 
-    /// Asks the given nodes for their cluster. Waits up to `timeout` for the first that is
-    /// acceptable, and then only briefly, so that a dead address costs little.
+    /// Asks the given nodes which cluster they belong to, and updates the book with the answers.
+    /// Waits up to `timeout` for the first answer from an acceptable cluster. After that it waits
+    /// only briefly for the others, so that a dead address causes little delay.
     pub fn survey(&mut self, caller: &mut Caller, timeout: Duration) -> Answers {
         let (nodes, began) = (self.given(), system::now());
         let answers = ask_until(caller, &nodes, timeout, |answers| {
@@ -55,7 +59,9 @@ impl Book {
         answers
     }
 
-    /// Fails if the first `answers` leave a choice of clusters, or show only unwanted ones.
+    /// Checks the `answers` of the first survey. Fails if the given addresses lead to two
+    /// acceptable clusters, because it is then unclear which one the user means. Also fails if
+    /// nodes answered, but none belongs to the cluster that the user named.
     pub fn check(&self, answers: &Answers) -> Result<()> {
         let answer = |it: &Entry| Some((it.address, &answers.get(&it.address)?.cluster));
         let (accepted, others): (Vec<_>, Vec<_>) =
@@ -82,7 +88,7 @@ impl Book {
         self.cluster
     }
 
-    /// Keeps `cluster`, if it is the first.
+    /// Records `cluster` as the book's cluster, unless the book already has one.
     pub fn meet(&mut self, cluster: LayoutHash) {
         self.cluster.get_or_insert(cluster);
     }
@@ -95,7 +101,9 @@ impl Book {
         self.members.iter().copied().collect()
     }
 
-    /// The addresses for a connection. To spread the load, each begins at another node that answers.
+    /// Returns the addresses that the connection with this number should try, in order. Nodes that
+    /// have answered come first, and nodes of other clusters are omitted. The number rotates the
+    /// order of the answering nodes, so that connections spread their load.
     pub fn nodes(&self, connection: usize) -> Vec<SocketAddr> {
         if self.wanted.is_some() && self.cluster.is_none() {
             return Vec::new();
@@ -111,14 +119,16 @@ impl Book {
         cluster.is_some() && cluster != self.cluster
     }
 
-    /// Like [`Book::update`], for a book without host names.
+    /// Like [`Book::update`], but keeps the current addresses instead of taking newly resolved
+    /// ones.
     pub fn update_given(&mut self, answers: &Answers) {
         let addresses = |entries: &Vec<Entry>| entries.iter().map(|it| it.address).collect();
         self.update(&Vec::from_iter(self.entries.iter().map(addresses)), answers);
     }
 
-    /// Takes the addresses to which each given name leads now, and the answers from there and from
-    /// known members. Returns the lines for the log.
+    /// Updates the book after its host names were resolved again. `resolved` has the current
+    /// addresses of each given host. `answers` has the answers from those addresses and from the
+    /// known members. Returns log messages that describe what has changed.
     pub fn update(&mut self, resolved: &[Vec<SocketAddr>], answers: &Answers) -> Vec<String> {
         let mut log = Vec::new();
         let answered = || resolved.iter().flatten().filter_map(|at| answers.get(at));
@@ -145,8 +155,9 @@ impl Book {
         log
     }
 
-    /// Returns the new entries of one name. It keeps its `old` addresses until a node answers at
-    /// one that was `found`.
+    /// Returns the updated entries of one host name, which now resolves to the addresses `found`.
+    /// The `old` addresses stay in use until a node answers at one of the new ones, so that a wrong
+    /// or failed DNS lookup does not cut the client off.
     fn follow_name(
         &self,
         old: &[Entry],
@@ -179,7 +190,8 @@ impl Book {
     }
 }
 
-/// The error if only another cluster than the `wanted` one answers.
+/// Returns the error for the case that no node of the `wanted` cluster answers, but the node at
+/// `address` answers for another `cluster`.
 pub fn unwanted(wanted: &str, address: SocketAddr, cluster: &Cluster) -> anyhow::Error {
     anyhow::anyhow!(
         "no node answers as the cluster {wanted:?}, and {address} is of the cluster {cluster}; correct the \
@@ -195,14 +207,16 @@ mod tests {
         ([127, 0, 0, 1], port).into()
     }
 
-    /// Takes ports and their clusters. The cluster 7 is called "c7".
+    /// Builds survey answers from pairs of a port and a cluster number. Cluster 7, for example,
+    /// gets the name "c7".
     fn answered(answers: &[(u16, u8)]) -> Answers {
         let cluster = |it| Cluster { id: LayoutHash([it; _]), name: Some(format!("c{it}")) };
         let identity = |it| Identity { cluster: cluster(it), ..Identity::default() };
         answers.iter().map(|&(port, it)| (at(port), identity(it))).collect()
     }
 
-    /// Returns the ports in use afterwards.
+    /// Updates `book` as if its two hosts had resolved to the ports `resolved` and `answers` had
+    /// arrived. Returns the ports that a connection would then use.
     fn after(book: &mut Book, resolved: [u16; 2], answers: &[(u16, u8)]) -> Vec<u16> {
         book.update(&resolved.map(|port| vec![at(port)]), &answered(answers));
         book.nodes(0).iter().map(SocketAddr::port).collect()

@@ -1,4 +1,4 @@
-//! Asks addresses which cluster they belong to.
+//! Asks the nodes at several addresses, in parallel, which cluster they belong to.
 
 use super::Addresses;
 use crate::system;
@@ -17,10 +17,12 @@ const REPEAT_AFTER: Duration = Duration::from_millis(50);
 /// Once enough nodes have answered, the wait for the others is limited to this time.
 pub const STRAGGLERS: Duration = Duration::from_millis(10);
 
-/// The time that a client needs to fail over from a dead address.
+/// The time that a client needs to fail over from a dead address to the next one. `patience`
+/// extends the wait for silent addresses in units of this time.
 const FAILOVER: Duration = Duration::from_millis(30);
 
-/// At most this many addresses each extend a wait by [`FAILOVER`].
+/// The maximum number of silent, unknown addresses for which `patience` extends its wait, each by
+/// [`FAILOVER`].
 const MAX_DOUBTED: usize = 3;
 
 /// What a node says about its cluster and itself.
@@ -31,12 +33,14 @@ pub struct Identity {
     pub node: NodeId,
     /// The version of the node's present layout.
     pub version: u64,
-    /// The node's name, and the id of its store. Earlier versions do not tell the id.
+    /// The node's name, and the random id that its store got when it was created. `None` for nodes
+    /// of earlier releases, which do not report the id.
     pub store: Option<(String, u64)>,
 }
 
 impl Identity {
-    /// Reads the answer of the node at `asked` to `Digests::Layout`.
+    /// Extracts the identity from `status`, which the node at `asked` sent in answer to a request
+    /// with `Digests::Layout`. Returns `None` if the status does not identify a cluster.
     pub fn of(asked: SocketAddr, status: &Status) -> Option<Identity> {
         let its = status.members.as_ref()?;
         Some(Identity {
@@ -64,8 +68,9 @@ pub fn ask(caller: &mut Caller, nodes: &[SocketAddr]) -> Answers {
     ask_until(caller, nodes, PING_TIMEOUT, |_| None)
 }
 
-/// Asks all `nodes` at once, and waits up to `timeout` for them. After each answer, `patience` may
-/// replace the rest of that time.
+/// Asks all `nodes` at once for their identity, and waits up to `timeout` for the answers. After
+/// each answer, it calls `patience` with the answers so far. If that returns a duration, the
+/// deadline is reset to that long from now.
 pub fn ask_until(
     caller: &mut Caller,
     nodes: &[SocketAddr],
@@ -78,7 +83,7 @@ pub fn ask_until(
     while nodes.iter().any(|it| !answers.contains_key(it)) {
         if repeat <= system::now() {
             for node in nodes.iter().filter(|it| !answers.contains_key(it)) {
-                // A node that cannot be asked counts as silent.
+                // Ignore a failure to send. The node then just counts as not answering.
                 _ = caller.queue(*node, &Frame::Examine { nonce: asked, digests: Digests::Layout });
             }
             (repeat, pause) = (system::now() + pause, PING_TIMEOUT.min(2 * pause));
@@ -98,10 +103,13 @@ pub fn ask_until(
     answers
 }
 
-/// How long the silent ones of `nodes` may take to show a second cluster, `elapsed` after the first
-/// request. The wait is longer while at most half have answered, and these do not know the others.
+/// Returns how much longer to wait for the `nodes` that have not answered, in case they belong to a
+/// second cluster. `elapsed` is the time since the first request. The wait is longer if at most
+/// half of the nodes have answered, and some silent addresses are not members of any cluster that
+/// has answered.
 pub(super) fn patience(nodes: &[SocketAddr], answers: &Answers, elapsed: Duration) -> Duration {
-    // A host name often has an IPv6 address too, on which no node listens.
+    // Ignore the addresses of an IP version on which no node has answered. A host name often also
+    // has an IPv6 address on which no node listens, and waiting for it would be wasted.
     let is_in_use = |it: &&SocketAddr| answers.keys().any(|at| at.is_ipv4() == it.is_ipv4());
     let nodes = Vec::from_iter(nodes.iter().filter(is_in_use));
     let is_known = |at: SocketAddr| {

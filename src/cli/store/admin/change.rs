@@ -54,7 +54,9 @@ impl Admin {
     pub(super) fn address(&self, name: &str, host: &Host) -> Result<ExitCode> {
         let members = self.members()?;
         let (known, planned) = (&members.membership, planned_layout(&members));
-        // A plan builds on the present layout, so it lacks the joiners of a change under way.
+        // Check whether `name` is a node that is joining in the running layout change. The staged
+        // plan starts from the current layout, so it does not contain such a node, and the lookup
+        // in the plan would fail.
         let joiner = known.members().find(|it| it.name == name && !known.current().has(it.id));
         let joiner = joiner.filter(|it| !planned.as_ref().is_ok_and(|plan| plan.has(it.id)));
         let node = match joiner {
@@ -126,9 +128,12 @@ impl Admin {
         self.done(&text, "down")
     }
 
-    /// Refuses to declare `down` down while another member refills a lost disk. The refill would end
-    /// without the copies of `down`, which may be the last ones. The exception is a restore of all
-    /// other members: with `admin up`, the operator has already said that no member can come back.
+    /// Fails if it is unsafe to declare the member `down` down, because another member is refilling
+    /// a lost disk (fetching its data again). That refill would finish without the copies on
+    /// `down`, which may be the only ones left.
+    ///
+    /// There is one exception: all other members are refilling, and the operator has confirmed with
+    /// `dynamo admin up` that no member with intact data can come back.
     fn check_no_refill(&self, members: &Members, down: &Member) -> Result<()> {
         let (known, name) = (&members.membership, &down.name);
         let others = known.current().members().iter();
@@ -224,8 +229,10 @@ impl Admin {
         })
     }
 
-    /// Looks for the node called `name` at each address of `host`. Returns its address and its answer, or
-    /// else those of another node, or else the first address. Refuses a node of another cluster.
+    /// Looks for the node called `name` at each address of `host`, and returns its address and what
+    /// it reports. If only a different node answers, returns that node's address and report. If no
+    /// node answers, returns the first address and `None`. Fails if the node that would be returned
+    /// belongs to another cluster.
     fn seek(
         &self,
         name: &str,

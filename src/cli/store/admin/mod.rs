@@ -69,13 +69,14 @@ pub(crate) struct AdminArgs {
     json: bool,
 }
 
-/// The nodes of `--node`; never empty.
+/// The hosts that `--node` or `DYNAMO_NODES` lists. The list is never empty.
 #[derive(Clone)]
 struct Listed(Vec<Host>);
 
 struct Admin {
     node: SocketAddr,
-    /// The cluster that `node` must be of; `None` if the operator has given only its address.
+    /// The id of the cluster to which `node` must belong. It is `None` if no cluster was identified
+    /// in advance, as when the operator gives a single address and no `--cluster`.
     cluster: Option<LayoutHash>,
     timeout: Duration,
     sealing: Sealing,
@@ -160,7 +161,8 @@ enum Verb {
     Hints,
 }
 
-/// Only the first address must be valid.
+/// Parses a list of hosts, separated by commas or spaces. The first host must be valid. Later ones
+/// that are invalid are ignored.
 fn listed(text: &str) -> Result<Listed, String> {
     let mut words = text.split([',', ' ']);
     let first = host(words.next().unwrap_or(text))?;
@@ -171,9 +173,12 @@ fn silent(node: impl Display) -> anyhow::Error {
     anyhow!("{node} does not answer; name another node with --node")
 }
 
-/// Chooses the first host that is not of an unwanted cluster. One node keeps the plan, so a silent
-/// host is not skipped, and the order in which a name server lists addresses does not count. Of a
-/// name's addresses, a silent one is skipped only if no member has it.
+/// Chooses the node that receives the admin command: the first listed host, not counting hosts of
+/// other clusters. The staged plan is stored on one node, so every command must choose the same
+/// node. A host is therefore not skipped just because it does not answer.
+///
+/// If the host has several addresses, the choice does not depend on their order in DNS. It is the
+/// lowest address that answered or belongs to a member, or else the lowest of all.
 fn first_node(names: &Names, found: &Found) -> Result<SocketAddr> {
     let is_in_use = |address: SocketAddr| {
         let mut members = found.answers.values().flat_map(|it| it.members.all());
@@ -191,7 +196,8 @@ fn first_node(names: &Names, found: &Found) -> Result<SocketAddr> {
     Err(silent(&names.hosts()[0]))
 }
 
-/// Chooses `first` if it answers, or else the next node that does.
+/// Chooses a node for a read-only command: `first` if it answers, or else the first other node in
+/// `found` that answers.
 fn answering_node(
     first: Result<SocketAddr>,
     found: &Found,
@@ -211,7 +217,8 @@ fn answering_node(
 
 pub(crate) fn run(args: AdminArgs) -> Result<ExitCode> {
     let AdminArgs { verb, nodes, timeout, sealing, wanted, json } = args;
-    // `plan` only reads too, but another node has another plan.
+    // Any node can answer these read-only subcommands. `plan` is read-only too, but is not in the
+    // list, because each node stores its own staged plan.
     let suits_any_node = matches!(
         verb,
         Verb::Status | Verb::Ping | Verb::Ring { .. } | Verb::Transfers | Verb::Hints
@@ -279,7 +286,8 @@ impl Admin {
         Ok((status, *members))
     }
 
-    /// The node's membership and plan. It does not count its hints for this.
+    /// Fetches the membership and the staged plan from the contacted node. The request is cheap,
+    /// because it does not make the node count its hints.
     fn members(&self) -> Result<Members> {
         self.asked(Digests::Layout).map(|(_, members)| members)
     }
@@ -289,7 +297,8 @@ impl Admin {
         members.membership.members().map(ask).collect()
     }
 
-    /// Returns `None` if the member is silent, or another node has its address.
+    /// Fetches the status of `member`. Returns `None` if the member does not answer, or if a
+    /// different node answers at its address.
     fn examine_member(&self, member: &Member) -> Result<Option<Status>> {
         self.examine_member_for(member, Digests::Nothing)
     }
@@ -301,12 +310,14 @@ impl Admin {
         Ok(status.filter(|it| is_of(it, cluster, member.id)))
     }
 
-    /// Returns the cluster of the contacted node, and where that node finds `member`.
+    /// Asks the contacted node for the current address of `member`. Returns the id of that node's
+    /// cluster, and the address if it is known.
     fn locate(&self, member: &Member) -> Result<(LayoutHash, Option<SocketAddr>)> {
         let (status, members) = self.asked(Digests::Layout)?;
         let known = dynamo_shell::internal::addresses(&status, self.node);
         let known = known.into_iter().find(|(node, _)| *node == member.id).map(|(_, at)| at);
-        // Only the plan has the address of a node that has yet to join.
+        // The contacted node has no address for a node whose join is only staged. Then use the
+        // address in `member`, which comes from the plan.
         Ok((members.membership.cluster(), known.or(member.address.parse().ok())))
     }
 

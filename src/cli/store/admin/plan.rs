@@ -20,7 +20,8 @@ use std::time::{Duration, Instant};
 /// Interval between polls of the progress of a change.
 pub(super) const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// A longer `--wait` is cut to these 136 years, so that the deadline does not overflow.
+/// The upper limit for `--wait`, about 136 years. A longer time could overflow when it is added to
+/// the current time.
 const MAX_WAIT: Duration = Duration::from_secs(u32::MAX as u64);
 
 #[derive(clap::Args)]

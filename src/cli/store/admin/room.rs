@@ -1,4 +1,5 @@
-//! Asks the members whether full disks or dead nodes hold up a layout change.
+//! Checks whether a layout change can finish. It asks the members for their status, because a full
+//! disk or a dead node can block the change.
 
 use super::Admin;
 use anyhow::{Result, bail};
@@ -17,8 +18,10 @@ use std::time::Duration;
 const PATIENCE: Duration = Duration::from_millis(500);
 
 impl Admin {
-    /// Refuses a change in which a member with a full disk must fetch data, or take hints. Unless it
-    /// `is_forced`, also refuses one that can neither end nor be aborted without the silent members.
+    /// Fails if the change from the membership `known` to the layout `after` could get stuck. That
+    /// is the case if a member with a full disk would have to fetch data or accept hints. Unless
+    /// `is_forced` is true, it also fails if so many nodes do not answer that the change could
+    /// neither finish nor be aborted.
     pub(super) fn check_can_end(
         &self,
         known: &Membership,
@@ -30,7 +33,8 @@ impl Admin {
         if let Some(advice) = advice(&names(layouts, full_in_plan(layouts[0], after, &all))) {
             bail!("the change could not end, because {advice}");
         }
-        // Releases that cannot change N, R and W do not tell them.
+        // Nodes of older releases do not report N, R and W. The rest of the check needs these
+        // numbers, so it is skipped for such nodes.
         let quorums = self.asked(Digests::Layout)?.0.replication(layouts[0]);
         let Some(Replication { n, r, w }) = quorums.filter(|_| !is_forced) else { return Ok(()) };
         let proposed = known.propose(after.clone());
@@ -38,7 +42,9 @@ impl Admin {
             let silent = proposed.members().map(|it| it.id).filter(|it| !all.contains_key(it));
             let (members, joiners): (Vec<_>, Vec<_>) = silent.partition(|it| layouts[0].has(*it));
             let without = members.iter().fold(proposed.clone(), |it, node| it.declare_down(*node));
-            // An abort needs every member, and a joiner cannot be declared down yet.
+            // If a member does not answer, the change cannot be aborted, because an abort needs
+            // every member. So it must be able to finish with the silent members declared down. A
+            // silent joining node prevents that, because it cannot be declared down yet.
             let can_end = joiners.is_empty()
                 && suffice(&Settings::new(n, r, w), &without, &Ring::new(layouts[0]));
             (!can_end && !members.is_empty())
@@ -67,7 +73,8 @@ impl Admin {
         ))
     }
 
-    /// Asks the members of both `layouts`.
+    /// Fetches the status of every member of the two `layouts`, and waits up to `patience` for each
+    /// answer. The result omits members that do not answer.
     fn statuses(&self, layouts: [&Layout; 2], patience: Duration) -> Result<Statuses> {
         let members = layouts.into_iter().flat_map(Layout::members);
         let members = BTreeMap::from_iter(members.map(|it| (it.id, it)));
@@ -75,7 +82,9 @@ impl Admin {
         let moved = status.moved(self.node);
         let mut all = Statuses::new();
         for (id, member) in &members {
-            // The old address of a member that has moved may lead to the original of this cluster.
+            // If a member has moved, do not try its old address from the current layout. This
+            // cluster may have been restored from a backup, and a node of the original cluster may
+            // still answer there with the same ids.
             let is_old = layouts[0]
                 .members()
                 .iter()

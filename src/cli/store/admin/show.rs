@@ -169,7 +169,9 @@ impl Admin {
     }
 }
 
-/// Returns the members that are declared down. A contested change has voided all declarations.
+/// Returns the members that the running layout change does not wait for, because they were declared
+/// down. The list is empty if the change is *contested*: it has replaced a concurrent change that
+/// already moved data, and so must wait for every member.
 fn skipped(members: &Members) -> Vec<NodeId> {
     members.membership.down().into_iter().filter(|_| !members.membership.is_contested()).collect()
 }

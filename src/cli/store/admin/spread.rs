@@ -1,5 +1,5 @@
-//! Waits until a settled layout has reached all members. A member that lags still serves with the
-//! old N, R and W.
+//! Waits, after a layout change has finished at one node, until all members know the new layout.
+//! Until then, some members may still serve requests with the old N, R and W.
 
 use super::Admin;
 use super::plan::LOOK_EVERY;
@@ -11,8 +11,10 @@ use std::thread::sleep;
 use std::time::Instant;
 
 impl Admin {
-    /// Waits for the members that were not declared down, until they have layout `version`. `status`
-    /// and `members` are from a node that has it. Returns the names of those that do not answer.
+    /// Waits until each member that was not declared down has the layout `version`. `status` and
+    /// `members` come from a node that already has this layout. Does not wait for members that do
+    /// not answer, and returns their names. Fails if a member still has an older layout at the
+    /// `deadline`.
     pub(super) fn await_members(
         &self,
         (status, members): (&Status, &Members),

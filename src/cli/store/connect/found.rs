@@ -1,4 +1,6 @@
-//! Finds the cluster of a command among the given addresses, before the command acts.
+//! Determines which cluster a command is meant for, before the command sends any request. It asks
+//! the given addresses for their cluster, so that a wrong address cannot lead a write to another
+//! cluster.
 
 use super::{NODES, Sealing};
 use anyhow::{Context as _, Result};
@@ -21,8 +23,9 @@ impl Wanted {
         self.cluster.as_deref().filter(|name| !name.is_empty())
     }
 
-    /// Waits briefly for the first lookups, and returns whether all have ended. Without `--cluster` the
-    /// first host tells which cluster is meant, so the wait for its lookup has no limit.
+    /// Waits briefly for the DNS lookups of the given hosts, and returns whether all have finished.
+    /// Without `--cluster`, the first host determines which cluster is meant, so this waits for the
+    /// lookup of that host without a time limit.
     pub(crate) fn await_names(&self, names: &Names) -> bool {
         if self.name().is_none() {
             names.wait_for_first(1, Duration::MAX);
@@ -34,28 +37,32 @@ impl Wanted {
 /// The nodes that a command may use.
 #[derive(Default)]
 pub(crate) struct Found {
-    /// The given addresses, without those of other clusters. Empty if the check had no answer.
+    /// The given addresses, except those at which another cluster answered. Empty if the nodes were
+    /// asked for their cluster and none answered.
     pub(crate) nodes: Vec<SocketAddr>,
     pub(crate) cluster: Option<LayoutHash>,
-    /// The answers of `cluster` during the check.
+    /// What the nodes of `cluster` answered when they were asked for their cluster, by address.
     pub(crate) answers: Answers,
-    /// The nodes that have answered, during the check or after it.
+    /// The nodes that are known to be running, because they answered that question or a later one.
     pub(crate) alive: Vec<SocketAddr>,
 }
 
 impl Found {
-    /// Waits up to `timeout` for the first answer. Fails if the addresses lead to two clusters, or
-    /// only to an unwanted one. That is bad input.
+    /// Resolves the hosts in `names`, and asks them for their cluster if there can be any doubt.
+    /// Waits up to `timeout` for the first answer. Fails, as for bad input, if the addresses lead
+    /// to two different clusters, or only to clusters that `--cluster` does not name.
     pub(crate) fn among(
         names: &Names,
         wanted: &Wanted,
         sealing: &Sealing,
         timeout: Duration,
     ) -> Result<Found> {
-        // Several local clusters may share the default ports.
+        // The default addresses are exempt from the test that all nodes belong to one cluster,
+        // because several local clusters may each use some of the default ports.
         let is_default = names.hosts().iter().map(Host::to_string).eq(NODES);
         let mut found = Found::default();
-        // Another slow name is needed only if none of the rest leads to the cluster.
+        // Some DNS lookups are slow. First try the addresses that are already known, and wait for
+        // the other lookups only if these addresses do not lead to the cluster.
         if !wanted.await_names(names) {
             found = match Found::check(&names.addresses(), wanted, sealing, timeout) {
                 Err(_) if wanted.name().is_some() => Found::default(),
@@ -110,5 +117,7 @@ impl Found {
     }
 }
 
-/// An address that reaches no node. A caller opens a loopback socket for it, and others as it needs them.
+/// A placeholder address (loopback, port 0) at which no node can listen. Use it to create a
+/// `Caller` or a client before the real addresses are known. The `Caller` starts with a loopback
+/// socket, and opens other sockets when it needs them.
 pub(crate) const NOBODY: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0);

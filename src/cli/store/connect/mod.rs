@@ -82,7 +82,8 @@ pub(super) fn milliseconds() -> impl TypedValueParser<Value = Duration> {
     RangedU64ValueParser::<u64>::new().range(1..=600_000).map(Duration::from_millis)
 }
 
-/// Reads the spelling of a node's address.
+/// Parses a node's address as `HOST:PORT`, without resolving the host name. Rejects port 0 and
+/// wildcard addresses such as `0.0.0.0`.
 pub(super) fn host(text: &str) -> Result<Host, String> {
     let hint = |why| format!("{why} (a key or value goes before --node, or after --)");
     let host: Host = text.parse().map_err(hint)?;
@@ -117,8 +118,9 @@ impl Sealing {
 }
 
 impl Contact {
-    /// Waits for the first answer. A client alone gives a node that it has never heard only
-    /// [`PING_TIMEOUT`].
+    /// Finds the cluster among the nodes of `--node`, and waits for the first node to answer. The
+    /// client library alone would wait only [`PING_TIMEOUT`] for a node that it has never heard
+    /// from, which is too short for a slow link.
     pub(super) fn find(&self) -> Result<Found> {
         let mut found = self.find_among(&self.nodes)?;
         if found.alive.is_empty() {
@@ -130,7 +132,8 @@ impl Contact {
         Ok(found)
     }
 
-    /// Waits for the first answer as long as [`Bulk`] does.
+    /// Finds the cluster among `hosts`. Waits for the first answer for `--timeout-ms`, but at least
+    /// for one ping's timeout, as [`Bulk`] does when it connects.
     pub(super) fn find_among(&self, hosts: &[Host]) -> Result<Found> {
         Found::among(
             &Names::watch(hosts),
@@ -154,7 +157,9 @@ impl ConnectArgs {
         self.contact.find()
     }
 
-    /// `--node` chooses the coordinator of a single request, which does not repay fetching the layout.
+    /// Creates a client that sends its request to a node of `--node`, and not directly to an owner
+    /// of the key. Finding the owners would need the cluster's layout, and fetching that is not
+    /// worthwhile for a single request.
     pub(super) fn client(&self, found: &Found) -> Result<Client> {
         let client = self.contact.client(found)?.server_driven();
         Ok(match self.quorum {
@@ -163,8 +168,9 @@ impl ConnectArgs {
         })
     }
 
-    /// Asks the nodes for their stores, unless the answers so far are `enough`. Once they are, the
-    /// wait for each further answer is limited to [`STRAGGLERS`].
+    /// Returns the cluster's identity and the ids of its nodes' stores. If the answers in `found`
+    /// already satisfy `enough`, no node is asked. Otherwise it asks all nodes. Once their answers
+    /// satisfy `enough`, it waits at most [`STRAGGLERS`] for each further answer.
     pub(super) fn origin(&self, found: &Found, enough: impl Fn(&Origin) -> bool) -> Origin {
         let of =
             |answers: &Answers| Origin::of(found.nodes.iter().filter_map(|it| answers.get(it)));
@@ -188,8 +194,9 @@ impl ConnectArgs {
         self.contact.sealing.examine(node, Digests::Layout, self.contact.timeout).ok()?
     }
 
-    /// Says what `node` waits for, if it has refused a request as busy because it is unconfirmed
-    /// or cut off.
+    /// Explains why `node` has refused a request as busy, and what the user can do. It knows two
+    /// reasons: the node reaches too few others for a quorum, or it has an empty or restored disk
+    /// and waits for a member to confirm its layout. Returns `None` in any other case.
     pub(super) fn why_busy(&self, node: SocketAddr) -> Option<String> {
         let Contact { sealing, timeout, .. } = &self.contact;
         let status = sealing.examine(node, Digests::Nothing, *timeout).ok()??;
@@ -212,7 +219,8 @@ impl ConnectArgs {
         ))
     }
 
-    /// Reads a key. The error of an unconfirmed node says what the node waits for.
+    /// Reads `key`. If the node refuses because it waits for a member to confirm its layout, the
+    /// error explains that and says what to do.
     pub(super) fn get(&self, client: &mut Client, key: &Key) -> Result<Read> {
         client.get(key).map_err(|error| {
             let is_busy = matches!(error, ClientError::Refused(Refusal::UNCONFIRMED));

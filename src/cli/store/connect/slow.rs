@@ -1,4 +1,5 @@
-//! Asks for a status, and waits while the node lives: the node may have to count its hints or read all its objects.
+//! Requests a node's status, which can take long: the node may have to count its hints or read all
+//! its objects. The request therefore keeps waiting as long as the node answers pings.
 
 use dynamo_node::wire::caller::{Caller, PING_TIMEOUT};
 use dynamo_node::wire::codec::Frame;

@@ -122,7 +122,9 @@ pub(crate) fn run(args: NodeArgs) -> Result<ExitCode> {
     }
     let mut config = file.finish()?;
     config.journal = args.journal.or(config.journal);
-    // A signal that arrives while the node reads its log waits for the server, and then stops it.
+    // Install the signal handler before the server exists, because opening the server reads the
+    // whole log and can take long. If a signal arrives meanwhile, the handler waits until the
+    // server is open, and then stops it.
     let stopper = Arc::new(OnceLock::<Stopper>::new());
     let for_signals = stopper.clone();
     crate::signals::on_stop(move || for_signals.wait().stop())?;

@@ -60,7 +60,8 @@ fn crowding(named: &NamedRing) -> String {
     }
 }
 
-/// The fraction of all keys for each number of owners that are up, highest number first.
+/// Groups the keys by how many of their owners are up. Returns each such number with its fraction
+/// of all keys, highest number first.
 fn owners_up(named: &NamedRing, down: &[NodeId]) -> impl Iterator<Item = (usize, f64)> {
     let mut shares: BTreeMap<usize, f64> = BTreeMap::new();
     for (size, list) in named.ring.ranges() {
@@ -74,7 +75,8 @@ pub(super) fn owners_up_json(named: &NamedRing, down: &[NodeId]) -> Value {
     owners_up(named, down).map(|(up, keys)| json!({ "owners": up, "share": keys })).collect()
 }
 
-/// Formats how many owners the keys have left. Empty if no node is down.
+/// Formats two tables on the effect of the nodes in `down`: how many owners of the keys are still
+/// up, and which share of the keys each remaining node serves. Empty if no node is down.
 pub(super) fn owners_up_table(named: &NamedRing, down: &[NodeId]) -> String {
     if down.is_empty() {
         return String::new();
@@ -94,7 +96,8 @@ pub(super) fn owners_up_table(named: &NamedRing, down: &[NodeId]) -> String {
     )
 }
 
-/// For each node that is up, the share of the keys that it serves, and of those that it serves as a fallback.
+/// Returns two fractions of all keys for each node that is up: the keys that it serves, and the
+/// keys that it serves as a fallback for an owner in `down`.
 fn serving(named: &NamedRing, down: &[NodeId]) -> BTreeMap<NodeId, (f64, f64)> {
     let mut shares: BTreeMap<NodeId, (f64, f64)> = BTreeMap::new();
     for (size, list) in named.ring.ranges() {

@@ -9,9 +9,11 @@ use std::net::IpAddr;
 /// Maps the user's positions to positions on the real 128-bit ring.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Scale {
-    /// This many positions, from 0. A range excludes its token.
+    /// A ring with this many positions, numbered from 0. A token's range ends just before the
+    /// token.
     Sized(u128),
-    /// The signed 64-bit tokens of Cassandra's `Murmur3Partitioner`. A range includes its token.
+    /// A ring with the signed 64-bit positions of Cassandra's `Murmur3Partitioner`. A token's range
+    /// ends at the token, and includes it.
     Signed,
 }
 
@@ -25,7 +27,7 @@ impl Scale {
         }
     }
 
-    /// The first and the last position.
+    /// Returns the lowest and the highest position of the user's ring.
     fn bounds(self) -> (i128, i128) {
         match self {
             Scale::Sized(size) => (0, (size - 1) as i128),
@@ -33,8 +35,9 @@ impl Scale {
         }
     }
 
-    /// The real position that lies `steps` of this ring from its start: `steps * 2^128 / size`,
-    /// rounded up.
+    /// Scales a position of the user's ring, given as `steps` from its lowest position, to the real
+    /// 128-bit ring. The result is `steps * 2^128 / size`, rounded up. It uses long division,
+    /// because the product does not fit in 128 bits.
     fn stretched(self, steps: u128) -> u128 {
         let (first, last) = self.bounds();
         let size = last.abs_diff(first) + 1;
@@ -58,7 +61,9 @@ impl Scale {
         Ok(Position(self.stretched(number.abs_diff(first))))
     }
 
-    /// The real ring's ranges exclude their ends, so a signed token lies just after its position.
+    /// Converts the user's token `number` to a token of the real ring. On the real ring a range
+    /// excludes its token, but on Cassandra's it includes it. So a signed token is placed one
+    /// position later.
     fn token(self, number: i128) -> Result<Position> {
         Ok(Position(self.position(number)?.0 + u128::from(self == Scale::Signed)))
     }
@@ -72,14 +77,15 @@ impl Scale {
     }
 }
 
-/// Parses `--size`. Cassandra's `RandomPartitioner` has the largest ring.
+/// Parses `--size`. The limit is 2^127, the size of the ring of Cassandra's `RandomPartitioner`.
 pub(super) fn size(text: &str) -> Result<u128, String> {
     const MOST: u128 = 1 << 127;
     let size = text.parse().ok().filter(|size| (2..=MOST).contains(size));
     size.ok_or_else(|| format!("write a number from 2 to 2^127, which is {MOST}"))
 }
 
-/// Whether `name` has the form `NAME:WEIGHT[:ZONE]` of `--node`. An address is only a name.
+/// Whether `name` looks like `NAME:WEIGHT[:ZONE]`, the syntax of `--node`, which `--token` does not
+/// accept. A network address such as `10.0.0.1:7000` also contains a colon, but is a valid name.
 fn has_weight_or_zone(name: &str) -> bool {
     let is_port = |text: &str| text.len() > 3 && text.parse::<u16>().is_ok();
     let is_address = name.starts_with('[') || name.parse::<IpAddr>().is_ok();
