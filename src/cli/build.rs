@@ -1,5 +1,5 @@
-//! The build script. It finds the commit for `--version`. If the feature `page` is on, it also compiles
-//! the WebAssembly engine of the offline web page, so that the program can embed it.
+//! The build script. It finds the commit for `--version`. If the feature `page` is on, it also
+//! compiles the WebAssembly engine of the offline web page, so that the program can embed it.
 
 use std::path::{Path, PathBuf};
 

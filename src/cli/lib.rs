@@ -201,7 +201,8 @@ fn first_sentence(error: &clap::Error) -> String {
     sentence.trim_start_matches("error: ").into()
 }
 
-/// Creates a table with borders. Its cells wrap, so that the table is at most [`terminal::width`] wide.
+/// Creates a table with borders. Its cells wrap, so that the table is at most [`terminal::width`]
+/// wide.
 fn table<'a>(header: impl IntoIterator<Item = &'a str>) -> Table {
     let mut table = Table::new();
     table.load_style(presets::UTF8_FULL_CONDENSED).set_header(header);

@@ -78,8 +78,8 @@ pub(super) fn is_machine_known() -> bool {
 }
 
 impl Process {
-    /// Whether the process still runs. Without a start time this cannot be checked, so the result is
-    /// true.
+    /// Whether the process still runs. Without a start time this cannot be checked, so the result
+    /// is true.
     pub(super) fn runs(self) -> bool {
         let is_same = |stat: Stat| stat.started == self.started && !stat.has_ended;
         self.started == 0 || Stat::of(self.id).is_some_and(is_same)

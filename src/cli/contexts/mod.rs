@@ -265,7 +265,7 @@ impl ContextFile {
     }
 }
 
-/// The maximum size of a file with a context.
+/// The maximum size of a saved context's file. Larger files are not read.
 const MAX_BYTES: u64 = 16 << 20;
 
 fn read_limited(file: &Path) -> io::Result<String> {

@@ -21,8 +21,8 @@ const MARKS: [(&str, Style); 7] = [
     ("FAULT", UNKNOWN),
 ];
 
-/// Prints the output of `check`, `promises` or `trace`, within the terminal's width, and in colour if
-/// the terminal allows it.
+/// Prints the output of `check`, `promises` or `trace`, within the terminal's width, and in colour
+/// if the terminal allows it.
 pub(super) fn say_findings(text: &str) -> anyhow::Result<()> {
     let text = crate::terminal::fitted(text);
     match AutoStream::choice(&std::io::stdout()) {

@@ -23,8 +23,8 @@ pub(super) fn print(
     table.trim_fmt()
 }
 
-/// Wraps `text` into lines of at most [`crate::terminal::width`] characters. The first line starts with `head`, and
-/// the other lines are indented by the width of `head`.
+/// Wraps `text` into lines of at most [`crate::terminal::width`] characters. The first line starts
+/// with `head`, and the other lines are indented by the width of `head`.
 pub(super) fn paragraph(head: &str, text: &str) -> String {
     wrapped(head, head.chars().count(), text)
 }

@@ -31,7 +31,7 @@ struct Entry {
 }
 
 pub struct Book {
-    /// For each given node, the addresses of its host name.
+    /// For each host that the client was given, the addresses to which its name resolves.
     entries: Vec<Vec<Entry>>,
     /// The name or id that the cluster must have.
     wanted: Option<String>,

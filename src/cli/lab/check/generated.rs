@@ -63,8 +63,8 @@ pub(super) fn after_the_suite(args: &CheckArgs) -> anyhow::Result<Option<Tried>>
     Ok(tried)
 }
 
-/// Tests generated scenarios with random runs. Stops at the first scenario that refutes a property, or
-/// in which a layout change never ends.
+/// Tests generated scenarios with random runs. Stops at the first scenario that refutes a property,
+/// or in which a layout change never ends.
 fn tried(args: &CheckArgs) -> Tried {
     let all = draws(args.seed.unwrap_or(0));
     let (all, last) = (Vec::from_iter((0..).zip(all)), AtomicU64::new(u64::MAX));

@@ -281,8 +281,9 @@ impl Question {
         Ok(Some((settings.least_nodes().into(), settings)))
     }
 
-    /// Applies `--delays`, `--with` and `--without`, and keeps only the properties of `--property` in their order. A
-    /// property that the scenario does not list is added without an expected verdict.
+    /// Applies `--delays`, `--with` and `--without` to `scenario`. If `--property` is given, keeps
+    /// only those properties. A property that the scenario does not list is added without an
+    /// expected verdict.
     pub(crate) fn narrow(&self, scenario: &mut Scenario) -> anyhow::Result<()> {
         self.bound.apply(scenario)?;
         self.with.apply(scenario)?;

@@ -1,4 +1,5 @@
-//! `dynamo promises --config` and `--zones`: says which guarantees survive the loss of a whole zone.
+//! `dynamo promises --config` and `--zones`: says which guarantees survive the loss of a whole
+//! zone.
 
 use super::label::labelled;
 use crate::lab::columns::paragraph;
