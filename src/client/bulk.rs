@@ -237,7 +237,7 @@ impl Bulk {
     }
 
     /// Sends `scan` to every member, and returns the page of each member that answers. Asks a
-    /// member again if `horizons` does not accept its answer as a page.
+    /// member a second time if it runs an earlier release, which does not support horizons.
     fn pages(&mut self, scan: &Scan, horizons: &mut Horizons) -> Result<BTreeMap<NodeId, Page>> {
         let (mut pages, mut open) = (BTreeMap::new(), Vec::from_iter(self.members().into_keys()));
         while !open.is_empty() {
