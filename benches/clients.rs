@@ -17,7 +17,8 @@ fn ask(connection: &mut BufReader<TcpStream>, is_put: bool, keys: &[String]) -> 
     let value = "v".repeat(VALUE_BYTES);
     let mut commands = String::new();
     for key in keys {
-        commands += &if is_put { format!("SET {key} {value}\r\n") } else { format!("GET {key}\r\n") };
+        commands +=
+            &if is_put { format!("SET {key} {value}\r\n") } else { format!("GET {key}\r\n") };
     }
     connection.get_mut().write_all(commands.as_bytes()).expect("a gateway");
     let mut is_ok = true;
@@ -55,7 +56,8 @@ fn rate(gateway: SocketAddr, is_put: bool, connections: usize, depth: usize) -> 
 
 fn main() {
     let (cluster, address) = (Cluster::start(3, 3, 2, 2), free_tcp_address());
-    let gateway = cluster.command(&format!("resp --listen {address}")).stderr(Stdio::null()).spawn();
+    let gateway =
+        cluster.command(&format!("resp --listen {address}")).stderr(Stdio::null()).spawn();
     let _gateway = Running(gateway.expect("a gateway"));
     wait_until("the gateway", || TcpStream::connect(address).is_ok());
     println!("connections  pipeline   SETs/s   GETs/s");

@@ -3,7 +3,7 @@
 #![cfg(feature = "lab")]
 
 use crate::stories::{check, is_possible, parse};
-use crate::support::{dynamo, dynamo_with, file, out, command, finish};
+use crate::support::{command, dynamo, dynamo_with, file, finish, out};
 use dynamo_lab::replay::{Venue, replay};
 use dynamo_models::check::internal::{conclusions, remarks};
 use dynamo_models::check::{Check, Encoding, Method, Outcome};

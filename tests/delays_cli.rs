@@ -3,7 +3,7 @@
 
 #![cfg(feature = "lab")]
 
-use crate::support::{dynamo, file, out, command, finish};
+use crate::support::{command, dynamo, file, finish, out};
 use serde_json::Value;
 use std::process::Command;
 
@@ -20,7 +20,8 @@ client = [{ steps = ["put k@0", "get k@1"] }]
 /// exit code, the standard output and the standard error.
 fn ask(verb: &str, flags: &str) -> (i32, String, String) {
     let file = file(&format!("{verb}{}.toml", flags.replace(' ', "")), JOIN);
-    let (code, output, errors) = finish(command(&format!("{verb} --property regular {flags}")).arg(file));
+    let (code, output, errors) =
+        finish(command(&format!("{verb} --property regular {flags}")).arg(file));
     (code.unwrap(), output, errors)
 }
 
@@ -107,7 +108,8 @@ fn default_join(flags: &str) -> (Option<i32>, Value) {
         membership = { founders = 3, operators = [["join 3@0"]] }
         client = [{ steps = ["put k", "get k"] }]"#;
     let mut check = command("check --json --threads 2 --timeout 1h --max-memory 600MiB");
-    let (code, output, _) = finish(check.arg(file(&format!("default-join{flags}.toml"), join)).arg(flags));
+    let (code, output, _) =
+        finish(check.arg(file(&format!("default-join{flags}.toml"), join)).arg(flags));
     (code, serde_json::from_str(&output).unwrap())
 }
 

@@ -1,7 +1,7 @@
 //! Runs `dynamo explore` as a user does.
 #![cfg(feature = "lab")]
 
-use crate::support::{Running, file, command, finish};
+use crate::support::{Running, command, file, finish};
 use serde_json::Value;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -232,8 +232,7 @@ fn an_incomplete_exploration_is_inconclusive() {
 
 #[test]
 fn a_mechanism_links_to_its_example_or_is_never_reached() {
-    let reaches =
-        format!("reaches = ['siblings', 'fresh-epoch']{STALE}");
+    let reaches = format!("reaches = ['siblings', 'fresh-epoch']{STALE}");
     let page = Page::open(&file("reaches.toml", &reaches), "");
     assert_eq!(page.verdict("siblings"), ("⚠ Unreachable".into(), None));
     let (verdict, view) = page.verdict("fresh-epoch");

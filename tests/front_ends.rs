@@ -4,7 +4,7 @@
 #![cfg(feature = "lab")]
 
 use crate::explore_cli::Page;
-use crate::support::{out, root, command};
+use crate::support::{command, out, root};
 use dynamo::{Check, Limits, Scenario};
 use dynamo_models::check::Outcome;
 use dynamo_models::check::internal::{

@@ -8,7 +8,8 @@ use std::process::Command;
 /// Runs `dynamo prove`, and returns its exit code and all its output.
 fn prove(folder: &Path, path: Option<&str>, arguments: &[&str]) -> (i32, String) {
     let mut prove = command("prove");
-    let (code, output, errors) = finish(prove.current_dir(folder).envs(path.map(|path| ("PATH", path))).args(arguments));
+    let (code, output, errors) =
+        finish(prove.current_dir(folder).envs(path.map(|path| ("PATH", path))).args(arguments));
     (code.unwrap(), output + &errors)
 }
 

@@ -3,7 +3,7 @@
 //! array jobs.
 #![cfg(feature = "lab")]
 
-use crate::support::{DYNAMO, out, without_status, dynamo_in};
+use crate::support::{DYNAMO, dynamo_in, out, without_status};
 use serde_json::Value;
 use std::fs;
 use std::path::Path;

@@ -1,7 +1,7 @@
 //! Runs `dynamo simulate` and `dynamo merge` as a user does.
 #![cfg(feature = "lab")]
 
-use crate::support::{self, dynamo_in, printed, command, finish};
+use crate::support::{self, command, dynamo_in, finish, printed};
 use serde_json::Value;
 use std::fs;
 use std::path::Path;

@@ -2,7 +2,7 @@
 //! Ctrl-C, and in each front end.
 #![cfg(feature = "lab")]
 
-use crate::support::{DYNAMO, dynamo_with, file, out, command};
+use crate::support::{DYNAMO, command, dynamo_with, file, out};
 use dynamo::Limits;
 use dynamo_web::{Query, Work, cluster::Clusters};
 use rustix::process::{Pid, Signal, kill_process};

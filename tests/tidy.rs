@@ -245,7 +245,9 @@ fn the_file_tree_is_the_module_tree() {
 #[test]
 fn the_folders_of_a_check_use_only_those_before_them() {
     let mut wrong = Vec::new();
-    for (folder, later) in [("planning", &["searching", "conclusions"][..]), ("searching", &["conclusions"])] {
+    for (folder, later) in
+        [("planning", &["searching", "conclusions"][..]), ("searching", &["conclusions"])]
+    {
         let sources = files(&Path::new("models/check").join(folder));
         assert!(!sources.is_empty());
         for (path, text) in sources {

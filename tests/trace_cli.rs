@@ -2,7 +2,7 @@
 
 #![cfg(feature = "lab")]
 
-use crate::support::{file, command, finish};
+use crate::support::{command, file, finish};
 use dynamo_models::scenario::{Mechanism, Scenario};
 use std::path::PathBuf;
 use std::process::{Command, Output};
@@ -92,7 +92,8 @@ fn bad_input_is_refused() {
 fn a_trace_goes_on_from_a_step() {
     let run = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/traces/two-disks-lost.json");
     let from = |arguments: &[&str]| {
-        let (code, shown, _) = finish(command("trace --property no-lost-write").arg(run).args(arguments));
+        let (code, shown, _) =
+            finish(command("trace --property no-lost-write").arg(run).args(arguments));
         (code, shown)
     };
     let (code, _) = from(&["--from", "3", "--faults", "0"]);

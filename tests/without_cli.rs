@@ -3,7 +3,7 @@
 
 #![cfg(feature = "lab")]
 
-use crate::support::{file, command, finish};
+use crate::support::{command, file, finish};
 use std::process::Command;
 
 /// A scenario in which last-writer-wins loses one of two concurrent puts, even without any fault.
@@ -19,7 +19,8 @@ expect.no-lost-write = "holds"
 fn run(verb: &str, scenario: &str, without: &str) -> (i32, String) {
     let path = file(&format!("without-{verb}-{}-{without}.toml", scenario.len()), scenario);
     let print = if verb == "explore" { "--print" } else { "" };
-    let (code, output, _) = finish(command(&format!("{verb} {print}")).arg(path).args(["--without", without]));
+    let (code, output, _) =
+        finish(command(&format!("{verb} {print}")).arg(path).args(["--without", without]));
     (code.unwrap(), output)
 }
 

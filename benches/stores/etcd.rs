@@ -14,7 +14,8 @@ fn clients() -> [SocketAddr; 3] {
 }
 
 pub(crate) fn start() -> Option<Servers> {
-    let mut servers = Servers::new(&format!("--etcd {}", clients().map(|address| address.to_string()).join(",")));
+    let mut servers =
+        Servers::new(&format!("--etcd {}", clients().map(|address| address.to_string()).join(",")));
     let url = |port: u16| format!("http://127.0.0.1:{port}");
     let all = PORTS.map(|port| format!("e{port}={}", url(port + 1))).join(",");
     for port in PORTS {
@@ -44,4 +45,3 @@ pub(crate) fn start() -> Option<Servers> {
     wait_until("etcd", || is_healthy() == Some(true));
     Some(servers)
 }
-

@@ -65,7 +65,8 @@ fn measure(name: &'static str, seconds: f64, rows: &mut Rows) {
             let result = servers.load(&format!("{keys} --no-fill {load}"));
             let of = |figure: &str| result["operations"][operation][figure].as_f64().expect(figure);
             let spent = (servers.processor_seconds() - before) * 1e6 / of("succeeded");
-            let figures = [result["rate"].as_f64().expect("a rate"), of("p50-ms"), of("p99-ms"), spent];
+            let figures =
+                [result["rate"].as_f64().expect("a rate"), of("p50-ms"), of("p99-ms"), spent];
             rows.entry((operation, clients, name)).or_default().push(figures);
         }
     }

@@ -38,4 +38,3 @@ pub(crate) fn start() -> Option<Servers> {
     wait_until("Redis", || has_replicas() == Some(true));
     Some(servers)
 }
-

@@ -60,4 +60,3 @@ impl Drop for Servers {
         }
     }
 }
-

@@ -66,7 +66,7 @@ fn reduce_from(scenario: &mut Scenario, count: usize, down: &[usize]) -> Result<
 
 /// Like [`reduce`], but keeps a sample of `most` nodes if more can matter, also after a later change.
 /// The whole cluster has `count` nodes, which may be more than a scenario can say.
-pub fn reduce_or_sample(
+pub(crate) fn reduce_or_sample(
     scenario: &mut Scenario,
     count: usize,
     down: &[usize],

@@ -42,12 +42,12 @@ pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), Scen
 }
 
 /// Records that a flag has named `handoff`.
-pub fn name_handoff(scenario: &mut Scenario) {
+pub(crate) fn name_handoff(scenario: &mut Scenario) {
     scenario.faults.zones.scope.spelled.has_handoff = true;
 }
 
 /// Records that the user has given only settings, and the command has chosen the clients.
-pub fn mark_chosen_clients(scenario: &mut Scenario) {
+pub(crate) fn mark_chosen_clients(scenario: &mut Scenario) {
     scenario.faults.zones.scope.spelled.has_chosen_clients = true;
 }
 

@@ -1,8 +1,8 @@
 //! Tests `converges`: on random graphs against the definition of a fair run, and on the cluster
 //! model.
 
-use dynamo_engine as engine;
 use crate::named;
+use dynamo_engine as engine;
 use dynamo_models::check::{Options, Verdict, check};
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::{Property, Scenario};

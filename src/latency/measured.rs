@@ -3,7 +3,7 @@
 
 use super::aggregates;
 use super::heading::Layout;
-use super::number::{Marks, Number, symbol, unit};
+use super::number::{Number, Separators, symbol, unit};
 use super::rows::rows;
 use anyhow::{Context as _, Result, anyhow, ensure};
 use std::collections::BTreeSet;
@@ -52,11 +52,11 @@ fn described(text: &str, column: Option<&str>) -> Result<(Vec<f64>, String)> {
     let rows = samples.len();
     drop_summaries(&mut samples);
     ensure!(!samples.is_empty(), " has 0 delays");
-    let mut marks = Marks::default();
+    let mut separators = Separators::default();
     for sample in &samples {
-        sample.number.into_iter().for_each(|number| marks.learn(sample.cell, number));
+        sample.number.into_iter().for_each(|number| separators.learn(sample.cell, number));
     }
-    let delays = samples.iter().map(|sample| delay(sample, &marks)).collect::<Result<_>>()?;
+    let delays = samples.iter().map(|sample| delay(sample, &separators)).collect::<Result<_>>()?;
     let mut about = description(&samples, &layout);
     if sections.len() > 1 {
         about += &format!("; sections: {}", Vec::from_iter(sections).join(", "));
@@ -93,11 +93,11 @@ fn column_of_units(layout: &Layout<'_>) -> Option<usize> {
     layout.heading.iter().position(is_units).filter(|_| layout.unit.is_none())
 }
 
-fn delay(&Sample { line, cell, number, .. }: &Sample<'_>, marks: &Marks) -> Result<f64> {
+fn delay(&Sample { line, cell, number, .. }: &Sample<'_>, separators: &Separators) -> Result<f64> {
     let number = number.with_context(|| {
         format!(", line {line}: {cell:?} is not a delay; use milliseconds, 0 or more, or a unit as in 2.5s")
     })?;
-    marks.resolve(cell, number).with_context(|| {
+    separators.resolve(cell, number).with_context(|| {
         let digits = cell.trim_end_matches(char::is_alphabetic).trim();
         let (whole, fraction) = digits.split_once([',', '.']).unwrap_or((digits, ""));
         let small = format!("{whole}.{fraction}");

@@ -86,13 +86,13 @@ fn value(digits: &str, decimal: char, thousands: char) -> Option<f64> {
 /// The decimal marks and thousands separators seen in a column's unambiguous numbers. They decide
 /// what `1,250` and `1.250` mean in that column.
 #[derive(Debug, Default)]
-pub(super) struct Marks {
+pub(super) struct Separators {
     decimal_point: bool,
     decimal_comma: bool,
     thousands_comma: bool,
 }
 
-impl Marks {
+impl Separators {
     pub(super) fn learn(&mut self, cell: &str, number: Number) {
         self.decimal_point |= number.with_comma.is_none();
         self.decimal_comma |= number.with_point.is_none();

@@ -1,8 +1,8 @@
 //! Tests the web page's tab "Ask", which shows a scenario editor beside the scenario's verdicts.
 
-use dynamo_harness::internal::{command, finish};
 use crate::chromium::{LAPTOP, Page};
 use crate::served::Served;
+use dynamo_harness::internal::{command, finish};
 use dynamo_web::Query;
 use std::path::Path;
 use std::process::Command;

@@ -1,9 +1,9 @@
 //! Tests that the Explorer of `dynamo explore` shows the verdicts of `dynamo check` without
 //! scrolling.
 
-use dynamo_harness::internal::{command};
 use crate::chromium::{DESKTOP, Page};
 use dynamo_harness::Serving;
+use dynamo_harness::internal::command;
 use serde_json::Value;
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};

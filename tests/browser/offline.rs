@@ -1,8 +1,8 @@
 //! Tests the offline version of the page: a single file that needs no server and no network.
 
-use dynamo_harness::internal::{command, finish};
 use crate::chromium::{DESKTOP, Page};
 use crate::tour;
+use dynamo_harness::internal::{command, finish};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;

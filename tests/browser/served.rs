@@ -1,9 +1,9 @@
 //! The page as `dynamo web` serves it.
 
-use dynamo_harness::internal::{command};
 use crate::chromium::{DESKTOP, Page};
 use crate::tour;
 use dynamo_harness::Serving;
+use dynamo_harness::internal::command;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::process::{Command, Stdio};
@@ -16,7 +16,8 @@ pub(crate) struct Served {
 
 impl Served {
     pub(crate) fn start() -> Served {
-        let mut process = command("web --port 0 --no-browser").stdout(Stdio::piped()).spawn().unwrap();
+        let mut process =
+            command("web --port 0 --no-browser").stdout(Stdio::piped()).spawn().unwrap();
         let mut line = String::new();
         BufReader::new(process.stdout.take().unwrap()).read_line(&mut line).unwrap();
         let address = line.split(' ').next().unwrap().to_owned();

@@ -35,7 +35,8 @@ impl DrawnCluster {
         draft.setting("versioning", "dotted dotted vector-clock last-writer-wins");
         draft.setting("read-repair", "off off async blocking");
         draft.setting("anti-entropy", "off off off on");
-        let faults = "drops=0 drops=0 drops=0 drops=1 crashes=1 timeouts=1 disk-losses=1 partitions=1";
+        let faults =
+            "drops=0 drops=0 drops=0 drops=1 crashes=1 timeouts=1 disk-losses=1 partitions=1";
         let first = "no-lost-write durable-f read-your-writes regular monotonic-reads linearizable converges";
         DrawnCluster {
             settings: draft.cluster.join(", "),

@@ -35,7 +35,8 @@ fn text(draft: &mut Draft) -> String {
     draft.setting("handoff", "on on off");
     draft.setting("anti-entropy", "off off off on");
     draft.setting("reap", if feature == "reap" { "on" } else { "off" });
-    let (last, operator) = (nodes - 1, "search = { keys = 'pinned', delays = 1 }\nmembership.operators");
+    let (last, operator) =
+        (nodes - 1, "search = { keys = 'pinned', delays = 1 }\nmembership.operators");
     let lines = match feature {
         "zones" => "search.keys = 'pinned'".into(),
         "reap" => "search.delays = 1".into(),
@@ -48,7 +49,9 @@ fn text(draft: &mut Draft) -> String {
     draft.lines.push(format!("{lines}\nfaults = {{ {faults} }}"));
     let mut levels: &[&str] = &["", "", "", "", "", " _=all", " _=one"];
     if feature == "zones" {
-        draft.cluster.push(format!("zones={:?}", &["east", "west", "east", "west"][..nodes.into()]));
+        draft
+            .cluster
+            .push(format!("zones={:?}", &["east", "west", "east", "west"][..nodes.into()]));
         levels = &[" _=all", " _=one", " _=local-quorum", " _=each-quorum"];
     }
     let deletes = ["reap", "expiry"].contains(&feature);

@@ -8,6 +8,7 @@ mod changes;
 mod coarse;
 mod later;
 mod messages;
+mod old_random;
 mod outcomes;
 mod packed;
 mod random;

@@ -82,7 +82,8 @@ pub(super) fn story(seed: u64) -> Option<Scenario> {
     let draft = &mut Draft::new(seed);
     let [has_setup, lasts, suspects, is_small, buffers] = [0, 1, 2, 3, 4]
         .map(|feature| seed % 5 == feature || draft.chance(if feature < 2 { 0.4 } else { 0.1 }));
-    let (nodes, n) = draft.one_of(&[(2, 1), (2, 2), (3, 1), (3, 2), (3, 2), (3, 3), (4, 2), (4, 3)]);
+    let (nodes, n) =
+        draft.one_of(&[(2, 1), (2, 2), (3, 1), (3, 2), (3, 2), (3, 3), (4, 2), (4, 3)]);
     draft.quorums(nodes, n, false);
     draft.setting("quorum", "sloppy sloppy strict");
     draft.setting("read-repair", "async async off blocking");
@@ -169,12 +170,17 @@ pub(super) fn ordinary(seed: u64) -> Option<Scenario> {
     if draft.chance(0.6) {
         let instead = draft.one_of(&["", " strict", " sloppy"]);
         for level in [" r=all", " w=all", " pr=1", " pw=1"] {
-            draft.clients.iter_mut().flatten().for_each(|step| *step = step.replace(level, instead));
+            draft
+                .clients
+                .iter_mut()
+                .flatten()
+                .for_each(|step| *step = step.replace(level, instead));
         }
     }
     let usual = ["crashes", "drops", "timeouts", "disk-losses", "partitions"];
     for _ in 0..draft.one_of(&[0, 1, 1, 1, 1, 2, 2]) {
-        let fault = draft.one_of(&[&usual[..], &usual, &["suspicions", "one-way-partitions"]].concat());
+        let fault =
+            draft.one_of(&[&usual[..], &usual, &["suspicions", "one-way-partitions"]].concat());
         draft.allow(fault);
     }
     let down = draft.chance(0.2).then(|| format!("faults.down = [{}]", draft.below(nodes)));

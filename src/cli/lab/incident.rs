@@ -4,12 +4,8 @@
 use super::{interruptible, is_interrupted, say};
 use anyhow::{Context as _, Result};
 use dynamo_models::analyses::incident::{Incident, MAX_SIZE, minimise as search};
-use dynamo_models::analyses::promises::without_bystanders;
-use dynamo_models::scenario::{Cluster, Fault, MAX_NODES, Op, Property};
 use dynamo_models::search::Limits;
 use dynamo_models::trace::{Found, TraceFile, text};
-use dynamo_protocol::policy::Policy;
-use dynamo_protocol::settings::Settings;
 use indicatif::ProgressBar;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -17,35 +13,9 @@ use std::time::{Duration, Instant};
 /// How long the search may take.
 const MAX_TIME: Duration = Duration::from_secs(120);
 
-/// The maximum number of faults of one kind in a searched scenario.
-const MAX_FAULTS: u64 = 8;
-
 /// The maximum number of states to explore in one scenario. After that, the search tries the next
 /// scenario.
 const MAX_STATES: u64 = 300_000;
-
-/// Returns a small model of a real cluster of `nodes` nodes. The model has one key, and omits the
-/// nodes that can never store that key.
-pub(super) fn small(nodes: u32, settings: Settings) -> Cluster {
-    let nodes = nodes.min(MAX_NODES.into()) as u8;
-    without_bystanders(Cluster { nodes, settings, policy: Policy::default() })
-}
-
-/// Describes a violation of `property` in a long run, as input for the search for a shortest run.
-/// `operations` says whether each kind of operation occurred. `faults` counts each kind of fault.
-pub(super) fn incident(
-    (nodes, settings): (u32, Settings),
-    property: Property,
-    operations: &[(Op, bool)],
-    faults: &[(Fault, u64)],
-) -> Incident {
-    Incident {
-        cluster: small(nodes, settings),
-        property,
-        operations: operations.iter().filter(|(_, seen)| *seen).map(|(op, _)| *op).collect(),
-        faults: faults.iter().map(|&(fault, times)| (fault, times.min(MAX_FAULTS) as u8)).collect(),
-    }
-}
 
 /// Searches the model for the shortest run that violates the incident's property, prints it, and
 /// writes it to `file`. If the search finds none within its limits, prints a note and returns

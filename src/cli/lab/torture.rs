@@ -2,13 +2,14 @@
 
 use super::audit::journals;
 use super::check::commands;
-use super::incident::{incident, minimise};
+use super::incident::minimise;
 use super::{
     INCONCLUSIVE, INTERRUPTED, heed_interruptions, is_interrupted, judged, say, tell, write,
 };
 use crate::settings::SettingFlags;
 use crate::table;
 use anyhow::{Context, Result};
+use dynamo_lab::internal::incident;
 use dynamo_lab::torture::plan::{Kind, Options};
 use dynamo_lab::torture::{DiskReport, JOURNALS, Report, run_with_changes, torture_disks};
 use dynamo_models::analyses::incident::Incident;

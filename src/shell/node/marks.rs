@@ -19,7 +19,7 @@ const REPEAT_EVERY: Duration = Duration::from_secs(60);
 
 /// The schedule for incrementing the disk's rollback counters.
 #[derive(Debug)]
-pub(super) struct Marks {
+pub(super) struct CounterSchedule {
     /// When to increment the rollback counters next if the disk has changed.
     if_changed: Duration,
     /// When to increment the rollback counters next if the disk has not changed.
@@ -28,12 +28,12 @@ pub(super) struct Marks {
     pub(super) is_behind: bool,
 }
 
-impl Marks {
+impl CounterSchedule {
     /// Schedules the next increment of the rollback counters. The last increment was at `now`, and
     /// the cluster has `members` nodes.
-    pub(super) fn new(now: Duration, members: usize) -> Marks {
+    pub(super) fn new(now: Duration, members: usize) -> CounterSchedule {
         let if_changed = now + MARK_EVERY * members as u32;
-        Marks { if_changed, repeat: now + REPEAT_EVERY, is_behind: false }
+        CounterSchedule { if_changed, repeat: now + REPEAT_EVERY, is_behind: false }
     }
 
     /// Returns when the rollback counters must be incremented next.
@@ -51,7 +51,7 @@ impl Shell {
         if !self.node.is_verifying() && (now >= self.marks.deadline() || may_be_last) {
             let members = self.node.membership().map_or(1, |known| known.members().count());
             self.step(Input::Mark);
-            self.marks = Marks::new(now, members);
+            self.marks = CounterSchedule::new(now, members);
         }
     }
 

@@ -3,13 +3,8 @@
 use crate::lab::columns;
 use dynamo_journal::replay::{Difference, Mismatch};
 use dynamo_journal::words;
+use dynamo_lab::internal::audit::{short, time};
 use dynamo_protocol::store::RecordKey;
-use dynamo_protocol::words::shortened;
-use humantime::format_rfc3339_millis;
-use std::time::{Duration, UNIX_EPOCH};
-
-/// The maximum number of characters that are printed for one value or record.
-const MAX_TEXT: usize = 300;
 
 /// Describes the step in which node `name` differed from the protocol core. After a heading, each
 /// line has a label and a text.
@@ -58,18 +53,4 @@ pub(super) fn facts(difference: &Difference) -> Vec<(&'static str, Vec<String>)>
         ("under way", vec![pending]),
     ];
     all.into_iter().filter(|(_, texts)| !texts.is_empty()).collect()
-}
-
-pub(super) fn short(text: String) -> String {
-    shortened(&text, MAX_TEXT)
-}
-
-/// Formats microseconds since 1970 as a time in UTC.
-pub(super) fn time(us: u64) -> String {
-    // RFC 3339 cannot express times after the year 9999, so print those as a plain number.
-    if us >= 253_402_300_800_000_000 {
-        return format!("{us} µs after 1970");
-    }
-    let time = UNIX_EPOCH + Duration::from_micros(us);
-    format_rfc3339_millis(time).to_string().replace('T', " ").replace('Z', "")
 }

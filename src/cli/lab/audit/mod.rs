@@ -1,12 +1,9 @@
 //! `dynamo audit`: checks what real nodes did.
 
-mod clients;
 mod coverage;
 mod difference;
 mod history;
 pub(super) mod journals;
-mod order;
-mod refinement;
 
 use anyhow::Result;
 use dynamo_models::scenario::Fault;

@@ -5,16 +5,11 @@ use crate::lab::members::{Members, ZonesArg};
 use crate::lab::scenarios;
 use crate::settings::SettingFlags;
 use clap::Args;
-use dynamo_models::scenario::internal::{
-    Down, check_zone, mark_chosen_clients, nodes_of_zone, reduce_or_sample, refit, take_down,
-};
-use dynamo_models::scenario::{
-    Choice, Cluster, Fault, Faults, MAX_NODES, Op, Problem, Property, Scenario, Step,
-};
+use dynamo_models::scenario::internal::{Down, StandardScenario, refit, select_properties};
+use dynamo_models::scenario::{Choice, Fault, Faults, MAX_NODES, Problem, Property, Scenario};
 use dynamo_node::config::NodeConfig;
-use dynamo_protocol::policy::Policy;
 use dynamo_protocol::ring::Member;
-use dynamo_protocol::settings::{Quorum, Settings};
+use dynamo_protocol::settings::Settings;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -135,68 +130,24 @@ impl Question {
         let FaultFlags { budgets: faults, zones_down, .. } =
             self.faults.clone().unwrap_or_default();
         let zoned = self.zoned(&settings)?;
-        let count = zoned.as_ref().map_or(self.flags.nodes.map_or(nodes, usize::from), Vec::len);
-        let nodes = u8::try_from(count).unwrap_or(u8::MAX);
-        let cluster = Cluster { nodes, settings, policy: Policy::default() };
-        let searched = if settings.n > MAX_NODES { nodes } else { nodes.min(MAX_NODES) };
-        Cluster { nodes: searched, ..cluster }.check()?;
-        faults.check(&cluster)?;
-        let mut scenario = self.with_clients(cluster, faults, zoned.is_some());
-        scenario.placement.zones = zoned.as_deref().map(zones).unwrap_or_default();
-        let names =
-            Vec::from_iter(zoned.iter().flatten().map(|it| it.zone.clone().unwrap_or_default()));
-        let mut down = Vec::new();
-        for zone in &zones_down {
-            down.extend(nodes_of_zone(&names, zone)?);
-        }
-        if self.is_given("handoff") {
-            dynamo_models::scenario::internal::name_handoff(&mut scenario);
-        }
-        scenario.note.get_or_insert_default().push_str(&self.note(zoned.is_some()));
-        self.select_properties(&mut scenario);
-        let most = self.flags.nodes.unwrap_or(MAX_NODES).min(MAX_NODES);
-        if self.flags.config.is_some() && nodes > most {
-            reduce_or_sample(&mut scenario, count, &down, most)?;
-        } else if nodes > MAX_NODES || !down.is_empty() {
-            take_down(&mut scenario, &down)?;
-        }
+        let request = StandardScenario {
+            settings,
+            nodes: self.flags.nodes.map_or(nodes, usize::from),
+            zoned_members: zoned.as_deref(),
+            faults,
+            zones_down: &zones_down,
+            properties: &self.property,
+            names_handoff: self.is_given("handoff"),
+            note: self.note(zoned.is_some()),
+            sample_size: self.has_config().then(|| self.flags.nodes.unwrap_or(MAX_NODES)),
+        };
+        let mut scenario = request.build()?;
         self.narrow(&mut scenario)?;
         Ok(Some(scenario))
     }
 
     fn is_given(&self, setting: &str) -> bool {
         self.flags.settings.keys().any(|key| key == setting) || self.with.chooses(setting)
-    }
-
-    fn with_clients(&self, cluster: Cluster, faults: Faults, has_zones: bool) -> Scenario {
-        let needs_writes =
-            |property: &Property| Scenario::needs_writes(*property, cluster.versioning);
-        let mut scenario =
-            if self.property == [Property::NoLostWrite] || self.property.iter().any(needs_writes) {
-                Scenario::of_writers(cluster, faults)
-            } else if self.property.contains(&Property::NoLostWrite) {
-                with_second_writer(standard(cluster, faults))
-            } else {
-                standard(cluster, faults)
-            };
-        mark_chosen_clients(&mut scenario);
-        if cluster.nodes > MAX_NODES || has_zones {
-            // Let each request go to any node. In a large or zoned cluster, a fixed node would have
-            // to be tried in every role (owner, fallback or neither), and it might be down.
-            scenario.clients.iter_mut().flatten().for_each(|step| step.contact = None);
-            scenario.note = Some("Each request may go to any node.".into());
-        }
-        if self.property.is_empty() {
-            let is_asked = |it: &Property| scenario.expect.iter().any(|(asked, _)| asked == it);
-            let left_out = Property::ALL.iter().filter(|it| it.is_usual() && !is_asked(it));
-            let names: Vec<&str> = left_out.map(|property| property.name()).collect();
-            let text = format!(
-                " To try two writers, ask no-lost-write, {} with --property.",
-                names.join(" or ")
-            );
-            scenario.note.get_or_insert_default().push_str(&text);
-        }
-        scenario
     }
 
     /// Returns the sentences for the scenario's note that say where its settings and nodes come
@@ -287,62 +238,13 @@ impl Question {
     pub(crate) fn narrow(&self, scenario: &mut Scenario) -> anyhow::Result<()> {
         self.bound.apply(scenario)?;
         self.with.apply(scenario)?;
-        self.select_properties(scenario);
+        select_properties(scenario, &self.property);
         // If the scenario stands for a larger cluster, the changes may need more nodes in the
         // model. The check would add them itself, but `--print` and the error for too many nodes
         // need them now.
         refit(scenario)?;
         self.with.leave_out(scenario, !self.lists_outcomes)
     }
-
-    fn select_properties(&self, scenario: &mut Scenario) {
-        if self.property.is_empty() {
-            return;
-        }
-        scenario.set_outcomes([]);
-        let known = std::mem::take(&mut scenario.expect);
-        let expected =
-            |property| known.iter().find(|(p, _)| *p == property).and_then(|(_, it)| *it);
-        let asked = Property::ALL.iter().filter(|property| self.property.contains(property));
-        scenario.expect = asked.map(|&property| (property, expected(property))).collect();
-    }
-}
-
-/// Builds the standard scenario with one writer and one reader. If quorums are strict and some node
-/// does not own the key, the reader's first get may go to any node. This matters because some
-/// properties break only when a non-owner coordinates the get.
-fn standard(cluster: Cluster, faults: Faults) -> Scenario {
-    let mut scenario = Scenario::standard(cluster, faults);
-    if cluster.quorum == Quorum::Strict && cluster.nodes > cluster.n {
-        scenario.clients[1][0].contact = None;
-        let note = "The reader asks any nodes. There is one writer, and it asks owners of the key: other writers may \
-                    break what this one does not.";
-        scenario.note = Some(note.into());
-    }
-    scenario
-}
-
-/// Adds a put to the reading client of the standard scenario, so that `no-lost-write` is checked
-/// with two writers. Both puts go to the same node. All gets stay, because the other properties
-/// need them.
-fn with_second_writer(mut scenario: Scenario) -> Scenario {
-    let Settings { n, r, w, .. } = scenario.cluster.settings;
-    scenario.clients[1].push(Step::at(Op::Put, Some(0)));
-    scenario.title = format!("Standard ({n},{r},{w}): two clients write and read one key");
-    scenario.note = Some("Both puts go to one node.".into());
-    scenario
-}
-
-/// Returns the zone name of each member. If a member has no zone, or a name is not valid in a
-/// scenario file, all zones get numbered names such as `zone0` instead.
-fn zones(members: &[Member]) -> Vec<String> {
-    let fits = |zone: &String| check_zone(zone).is_ok();
-    let number = |(place, member): (usize, &Member)| {
-        let first = members.iter().position(|it| it.zone.is_some() && it.zone == member.zone);
-        format!("zone{}", first.unwrap_or(place))
-    };
-    let names: Option<_> = members.iter().map(|it| it.zone.clone().filter(fits)).collect();
-    names.unwrap_or_else(|| members.iter().enumerate().map(number).collect())
 }
 
 fn faults_help() -> String {

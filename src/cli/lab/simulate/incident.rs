@@ -1,7 +1,8 @@
 //! `dynamo simulate --minimise`: finds a short run with the same violation as a long simulation.
 
 use super::{smaller, violated};
-use crate::lab::incident::{incident, minimise as shortest};
+use crate::lab::incident::minimise as shortest;
+use dynamo_lab::internal::incident;
 use dynamo_models::scenario::{Fault, Op};
 use dynamo_sim::{FaultKind, Simulation};
 use std::path::Path;

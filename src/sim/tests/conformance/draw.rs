@@ -51,7 +51,8 @@ impl Random {
 
 pub(crate) fn scenario(seed: u64) -> Scenario {
     let draft = &mut Draft::new(seed);
-    let (nodes, n) = draft.one_of(&[(2, 1), (2, 2), (2, 2), (3, 2), (3, 2), (3, 3), (3, 3), (4, 3)]);
+    let (nodes, n) =
+        draft.one_of(&[(2, 1), (2, 2), (2, 2), (3, 2), (3, 2), (3, 3), (3, 3), (4, 3)]);
     // A small R makes stale reads likely, and the test needs enough runs that violate a property.
     let (r, w) = (1 + draft.below(n).saturating_sub(seed as u8 % 2), 1 + draft.below(n));
     draft.cluster.push(format!("nodes={nodes}, n={n}, r={r}, w={w}, partitions={PARTITIONS}"));
@@ -71,7 +72,8 @@ pub(crate) fn scenario(seed: u64) -> Scenario {
     // If all disks are lost, the nodes guess their layout, which the model leaves to an operator.
     draft.faults.entry("disk-losses").and_modify(|count| *count = (nodes - 1).min(*count));
     let has_dots = draft.text().contains("dotted");
-    let properties = PROPERTIES.split_whitespace().filter(|name| has_dots || *name != "unique-dots");
+    let properties =
+        PROPERTIES.split_whitespace().filter(|name| has_dots || *name != "unique-dots");
     draft.lines.extend(properties.map(|name| format!("expect.{name} = 'holds'")));
     Scenario::parse(&draft.text(), "drawn").unwrap_or_else(|error| panic!("{error}"))
 }

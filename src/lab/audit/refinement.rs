@@ -1,7 +1,6 @@
 //! Compares each re-executed step with the proved model.
 
-use super::difference::{short, time};
-use crate::lab::{columns, refinement};
+use super::short;
 use dynamo_journal::observer::{Observer, Replayed};
 use dynamo_journal::words;
 use dynamo_proofs::refinement::{Observed, Tally, Watcher};
@@ -13,13 +12,13 @@ use serde::Serialize;
 /// allow.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub(super) struct Deviation {
-    time_us: u64,
-    pub(super) node: String,
+pub struct Deviation {
+    pub time_us: u64,
+    pub node: String,
     /// The input's sequence number, counted from the start of the node's process.
-    number: u64,
-    input: String,
-    what: String,
+    pub number: u64,
+    pub input: String,
+    pub what: String,
 }
 
 /// Compares the steps of one node with the proved abstract model.
@@ -52,15 +51,4 @@ impl Observer for Refiner {
             what: short(what.to_string()),
         });
     }
-}
-
-pub(super) fn text(tally: &Tally<Deviation>) -> String {
-    let mut text = columns::paragraph("", &refinement::sentences(tally));
-    if let Some(Deviation { time_us, node, number, input, what }) = &tally.first_deviation {
-        text += &format!("\n\n{node}, input {number}, {} UTC", time(*time_us));
-        for (title, line) in [("input", input), ("wrong", what)] {
-            text += &format!("\n{}", columns::paragraph(&format!("  {title:16}"), line));
-        }
-    }
-    text
 }

@@ -1,8 +1,7 @@
 //! Rebuilds the clients' requests and answers from the journals of all nodes, and checks them.
 
-use super::history;
 use super::order::Order;
-use crate::lab::incident::{incident, small};
+use crate::incident::{incident, small};
 use dynamo_journal::replay::Step;
 use dynamo_journal::run::{Event as RunEvent, Skipped};
 use dynamo_judge::clients::{Event, EventKind, Finding, Judge, Name, Operation, Store, Verdict};
@@ -16,8 +15,6 @@ use dynamo_protocol::door::{Effect, Ignored, Input, Note, Start};
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId};
 use dynamo_protocol::message::{Answer, Operation as Asked, Refusal, Request};
 use dynamo_protocol::settings::Settings;
-use indicatif::HumanCount;
-use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The history of all clients, built step by step from the merged journals.
@@ -66,16 +63,17 @@ struct Latest {
     is_open: bool,
 }
 
-pub(super) struct ClientVerdicts {
+/// The verdicts on the history of the clients.
+pub struct ClientVerdicts {
     /// Whether some node is still running and writing its journal, so that its latest steps may be
     /// missing.
-    pub(super) is_running: bool,
-    operations: u64,
-    answers: u64,
-    judged: u64,
+    pub is_running: bool,
+    pub operations: u64,
+    pub answers: u64,
+    pub judged: u64,
     /// The reason why checking stopped early; `None` if all operations were checked.
-    end: Option<String>,
-    findings: Vec<Finding>,
+    pub end: Option<String>,
+    pub findings: Vec<Finding>,
     /// The number of nodes, and their settings.
     cluster: (u32, Settings),
     /// The number of faults of each kind. Journals do not record network faults, so those have the
@@ -84,56 +82,23 @@ pub(super) struct ClientVerdicts {
 }
 
 impl ClientVerdicts {
-    pub(super) fn text(&self) -> String {
-        if self.operations == 0 {
-            let why = self.end.as_ref().map(|end| format!(": {end}")).unwrap_or_default();
-            return format!("No answer to a client was judged{why}.");
-        }
-        let end = self.end.as_ref().map(|end| format!(" After them, {end}.")).unwrap_or_default();
-        let latest =
-            if self.is_running { " The latest gets of running nodes may be missing." } else { "" };
-        let mut text = format!(
-            "Judged {} of {} answers to clients.{end}{latest}\n\n{}",
-            HumanCount(self.judged),
-            HumanCount(self.answers),
-            history::text(&self.findings).trim_end()
-        );
-        if self.broken().next().is_some() {
-            text += "\n\nLines are those of --steps.";
-        }
-        for (property, known) in self.broken().filter_map(|it| Some((it, self.known(it)?))) {
-            text += &format!("\nThese settings and {property}: {known}");
-        }
-        text
-    }
-
-    pub(super) fn json(&self) -> Value {
-        json!({
-            "operations": self.operations,
-            "running": self.is_running,
-            "answers": self.answers,
-            "judged-answers": self.judged,
-            "not-judged-after": self.end,
-            "properties": self.findings.iter().map(history::as_json).collect::<Vec<_>>(),
-        })
-    }
-
     /// Describes the first violated property as input for `--minimise`. Returns `None` if the
     /// clients' history violates no property.
-    pub(super) fn incident(&self) -> Option<Incident> {
+    pub fn incident(&self) -> Option<Incident> {
         let property = self.broken().next()?;
         let operations: Vec<_> = Op::ALL.iter().map(|op| (*op, true)).collect();
         Some(incident(self.cluster, property, &operations, &self.faults))
     }
 
-    fn broken(&self) -> impl Iterator<Item = Property> {
+    /// Returns the properties that the history violates.
+    pub fn broken(&self) -> impl Iterator<Item = Property> {
         let broken = self.findings.iter().filter(|it| it.verdict == Verdict::Refuted);
         broken.map(|finding| finding.property)
     }
 
     /// Returns a sentence that explains why this cluster's settings do not guarantee `property`.
     /// Returns `None` if they guarantee it, or if the answer is not known.
-    fn known(&self, property: Property) -> Option<String> {
+    pub fn known(&self, property: Property) -> Option<String> {
         let cluster = small(self.cluster.0, self.cluster.1);
         let promise = *Promise::ALL.iter().find(|promise| promise.property() == property)?;
         match known(&cluster, promise)? {

@@ -1,0 +1,151 @@
+//! Builds the scenario that is checked if a user gives only the settings of a cluster, as in
+//! `dynamo check --n 3`. The clients and their requests are chosen here.
+
+use crate::down::{nodes_of_zone, take_down};
+use crate::large::reduce_or_sample;
+use crate::placement::check_zone;
+use crate::remarks::{mark_chosen_clients, name_handoff};
+use crate::{Cluster, Faults, MAX_NODES, Op, Problem, Property, Quorum, Scenario, Settings, Step};
+use dynamo_protocol::policy::Policy;
+use dynamo_protocol::ring::Member;
+
+/// Everything that the user has said about the cluster and the question.
+pub struct StandardScenario<'a> {
+    /// The settings of the cluster.
+    pub settings: Settings,
+    /// The number of nodes, unless `zoned_members` lists them.
+    pub nodes: usize,
+    /// The members of a cluster with zones.
+    pub zoned_members: Option<&'a [Member]>,
+    /// The faults that may happen.
+    pub faults: Faults,
+    /// The zones whose nodes are down from the start.
+    pub zones_down: &'a [String],
+    /// The properties to check. If the list is empty, the scenario gets the usual ones.
+    pub properties: &'a [Property],
+    /// Whether the user has set `handoff`, so that the answer must mention it.
+    pub names_handoff: bool,
+    /// Sentences to append to the scenario's note.
+    pub note: String,
+    /// If this is set, the scenario keeps a sample of at most this many nodes, even if further nodes
+    /// could matter. Otherwise a cluster in which too many nodes can matter is refused.
+    pub sample_size: Option<u8>,
+}
+
+impl StandardScenario<'_> {
+    /// Returns the scenario, or says why the model cannot check such a cluster.
+    pub fn build(&self) -> Result<Scenario, Problem> {
+        let count = self.zoned_members.map_or(self.nodes, <[Member]>::len);
+        let nodes = u8::try_from(count).unwrap_or(u8::MAX);
+        let cluster = Cluster { nodes, settings: self.settings, policy: Policy::default() };
+        let searched = if cluster.n > MAX_NODES { nodes } else { nodes.min(MAX_NODES) };
+        Cluster { nodes: searched, ..cluster }.check()?;
+        self.faults.check(&cluster)?;
+        let mut scenario = self.with_clients(cluster);
+        let members = self.zoned_members.unwrap_or_default();
+        scenario.placement.zones = zones(members);
+        let names =
+            Vec::from_iter(members.iter().map(|member| member.zone.clone().unwrap_or_default()));
+        let mut down = Vec::new();
+        for zone in self.zones_down {
+            down.extend(nodes_of_zone(&names, zone)?);
+        }
+        if self.names_handoff {
+            name_handoff(&mut scenario);
+        }
+        scenario.note.get_or_insert_default().push_str(&self.note);
+        select_properties(&mut scenario, self.properties);
+        if let Some(most) = self.sample_size.map(|most| most.min(MAX_NODES))
+            && nodes > most
+        {
+            reduce_or_sample(&mut scenario, count, &down, most)?;
+        } else if nodes > MAX_NODES || !down.is_empty() {
+            take_down(&mut scenario, &down)?;
+        }
+        Ok(scenario)
+    }
+
+    /// Returns a scenario on `cluster` whose clients are able to violate the asked properties.
+    fn with_clients(&self, cluster: Cluster) -> Scenario {
+        let (faults, has_zones) = (self.faults, self.zoned_members.is_some());
+        let needs_writes =
+            |property: &Property| Scenario::needs_writes(*property, cluster.versioning);
+        let mut scenario = if self.properties == [Property::NoLostWrite]
+            || self.properties.iter().any(needs_writes)
+        {
+            Scenario::of_writers(cluster, faults)
+        } else if self.properties.contains(&Property::NoLostWrite) {
+            with_second_writer(standard(cluster, faults))
+        } else {
+            standard(cluster, faults)
+        };
+        mark_chosen_clients(&mut scenario);
+        if cluster.nodes > MAX_NODES || has_zones {
+            // Let each request go to any node. In a large or zoned cluster, a fixed node would have
+            // to be tried in every role (owner, fallback or neither), and it might be down.
+            scenario.clients.iter_mut().flatten().for_each(|step| step.contact = None);
+            scenario.note = Some("Each request may go to any node.".into());
+        }
+        if self.properties.is_empty() {
+            let is_asked = |it: &Property| scenario.expect.iter().any(|(asked, _)| asked == it);
+            let left_out = Property::ALL.iter().filter(|it| it.is_usual() && !is_asked(it));
+            let names: Vec<&str> = left_out.map(|property| property.name()).collect();
+            let text = format!(
+                " To try two writers, ask no-lost-write, {} with --property.",
+                names.join(" or ")
+            );
+            scenario.note.get_or_insert_default().push_str(&text);
+        }
+        scenario
+    }
+}
+
+/// Makes `scenario` ask only for `properties`, unless that list is empty. A property keeps the
+/// verdict that the scenario expects for it, if there is one.
+pub fn select_properties(scenario: &mut Scenario, properties: &[Property]) {
+    if properties.is_empty() {
+        return;
+    }
+    scenario.set_outcomes([]);
+    let known = std::mem::take(&mut scenario.expect);
+    let expected = |property| known.iter().find(|(p, _)| *p == property).and_then(|(_, it)| *it);
+    let asked = Property::ALL.iter().filter(|property| properties.contains(property));
+    scenario.expect = asked.map(|&property| (property, expected(property))).collect();
+}
+
+/// Builds the standard scenario with one writer and one reader. If quorums are strict and some node
+/// does not own the key, the reader's first get may go to any node. This matters because some
+/// properties break only when a non-owner coordinates the get.
+fn standard(cluster: Cluster, faults: Faults) -> Scenario {
+    let mut scenario = Scenario::standard(cluster, faults);
+    if cluster.quorum == Quorum::Strict && cluster.nodes > cluster.n {
+        scenario.clients[1][0].contact = None;
+        let note = "The reader asks any nodes. There is one writer, and it asks owners of the key: other writers may \
+                    break what this one does not.";
+        scenario.note = Some(note.into());
+    }
+    scenario
+}
+
+/// Adds a put to the reading client of the standard scenario, so that `no-lost-write` is checked
+/// with two writers. Both puts go to the same node. All gets stay, because the other properties
+/// need them.
+fn with_second_writer(mut scenario: Scenario) -> Scenario {
+    let Settings { n, r, w, .. } = scenario.cluster.settings;
+    scenario.clients[1].push(Step::at(Op::Put, Some(0)));
+    scenario.title = format!("Standard ({n},{r},{w}): two clients write and read one key");
+    scenario.note = Some("Both puts go to one node.".into());
+    scenario
+}
+
+/// Returns the zone name of each member. If a member has no zone, or a name is not valid in a
+/// scenario file, all zones get numbered names such as `zone0` instead.
+fn zones(members: &[Member]) -> Vec<String> {
+    let fits = |zone: &String| check_zone(zone).is_ok();
+    let number = |(index, member): (usize, &Member)| {
+        let first = members.iter().position(|it| it.zone.is_some() && it.zone == member.zone);
+        format!("zone{}", first.unwrap_or(index))
+    };
+    let names: Option<_> = members.iter().map(|it| it.zone.clone().filter(fits)).collect();
+    names.unwrap_or_else(|| members.iter().enumerate().map(number).collect())
+}
