@@ -26,7 +26,8 @@ impl Problem {
 /// Declares an enum whose variants have names. The enum gets `ALL`, `NAMES`, `name`, `Display` and
 /// `FromStr`, and serialises as these names. The string after the enum's name is the noun that
 /// error messages use for its values. The documentation of a variant is also its help text, so
-/// write it as one sentence for users. Further names after `|` are read, but never written.
+/// write it as one sentence for users. A variant may have aliases, each after a `|`. They are
+/// accepted as input, but never printed.
 #[macro_export]
 macro_rules! named {
     (
@@ -93,7 +94,8 @@ pub fn help(text: &str, known: &[&str]) -> String {
 }
 
 /// Returns the name that the user most likely meant by `text`. This is the most similar of `names`,
-/// provided that at most a third of the letters differ, and that one is not the other's negation.
+/// provided that at most a third of the letters differ. It never suggests the opposite of `text`,
+/// such as `safe` for `unsafe`.
 pub fn nearest<'n>(text: &str, names: &[&'n str]) -> Option<&'n str> {
     let text = text.to_lowercase().replace(['_', ' '], "-");
     let negates = |one: &str, other: &str| {

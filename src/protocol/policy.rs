@@ -6,8 +6,8 @@
 //! always false. The compiler therefore removes the buggy code from a production node.
 
 /// Declares the decisions. Each entry gives a decision's name, the name of its safe choice, and
-/// then its wrong choices. [`Wrong`] is released and cannot grow, so new decisions go into the
-/// second block, whose wrong choices are the variants of [`Flaw`].
+/// then its wrong choices. [`Wrong`] is released, so it cannot get new variants. New decisions
+/// therefore go into the block `private`, whose wrong choices become the variants of [`Flaw`].
 macro_rules! decisions {
     (
         $($decision:literal: $safe:literal $(, $Wrong:ident = $choice:literal)+;)*
@@ -21,7 +21,8 @@ macro_rules! decisions {
             $($($Wrong,)+)*
         }
 
-        /// Like [`Wrong`], but private to this crate.
+        /// A deliberately wrong protocol choice, like [`Wrong`]. This enum is private to the crate,
+        /// so it can get new variants without breaking compatibility.
         #[derive(Clone, Copy, Debug)]
         pub(crate) enum Flaw {
             $($Flaw,)*
@@ -35,7 +36,8 @@ macro_rules! decisions {
                 $(($rule, &[$kept, #[cfg(feature = "museum")] $broken]),)*
             ];
 
-            /// Each wrong choice with its decision and its bit.
+            /// All wrong choices. Each entry has the decision's name, the choice's name, and the
+            /// choice's bit in a `Policy`.
             const WRONG: &'static [(&'static str, &'static str, u128)] = &[
                 $($(#[cfg(feature = "museum")] ($decision, $choice, 1 << Wrong::$Wrong as u64),)+)*
                 $(#[cfg(feature = "museum")] ($rule, $broken, Flaw::$Flaw.bit()),)*
@@ -47,7 +49,8 @@ macro_rules! decisions {
 const _: () = assert!(Policy::WRONG.len() <= 128, "a `Policy` has one bit for each bug");
 
 impl Flaw {
-    /// Flaws take the bits of a [`Policy`] from the top, and [`Wrong`] takes them from the bottom.
+    /// Returns this flaw's bit in a [`Policy`]. Flaws count down from the highest bit, and the
+    /// variants of [`Wrong`] count up from the lowest, so that they do not collide.
     const fn bit(self) -> u128 {
         1 << 127 >> self as u64
     }
@@ -280,24 +283,30 @@ decisions! {
         // Museum bug E15: the node serves at once, with the founding members and quorums.
         "unconfirmed-layout": "refuses", ServesUnconfirmed = "serves";
 
-        // Correct: an answer counts only in the layouts in which it was given.
-        // Museum bug E16: a put counts an answer from before a layout change for the node's new role.
+        // Correct: a replica's answer counts only under the layouts in which it was given.
+        // Museum bug E16: a put counts an answer from before a layout change, although the replica
+        // now has a different role.
         "earlier-answer": "void", EarlierAnswerCounts = "counts";
 
         // Correct: with `one-durable`, all replicas write a put durably while the layout changes.
         // Museum bug E17: only one replica does, and that one may lose the key.
         "moving-durability": "all", OneDurableInChange = "one";
 
-        // Correct: a fallback that becomes an owner of a key hands off its hints of that key first.
-        // Museum bug E18: the change ends while one disk has both the hint and the copy.
+        // Correct: if a fallback becomes an owner of a key, it hands off its hints of that key
+        // before the layout change ends.
+        // Museum bug E18: the change ends while one disk has both the hint and the owner's copy, so
+        // the put is on fewer than W disks.
         "gained-hint": "handed-off", GainedHintKept = "kept";
 
-        // Correct: only a present member decides that data moves, and that gets move.
-        // Museum bug E19: a joining node decides too, although the members withdraw the change.
+        // Correct: only a current member starts the stages of a layout change in which data moves
+        // and in which gets switch to the new owners.
+        // Museum bug E19: a joining node starts them too, even while the members withdraw the
+        // change.
         "stage-opener": "member", JoinerOpensStages = "any-node";
 
-        // Correct: of two layouts with one version, or two changes in one stage, the larger hash wins.
-        // Museum bug E20: each node keeps its own, and the cluster stays split.
+        // Correct: if two different layouts have the same version, or two competing changes are in
+        // the same stage, the one with the larger hash wins.
+        // Museum bug E20: each node keeps its own layout, and the cluster stays split.
         "rival-layouts": "one-wins", RivalLayoutsStay = "both-stay";
 
         // Correct: where tombstones are removed, a node with a new disk takes no copies until half of
@@ -305,57 +314,81 @@ decisions! {
         // Museum bug B13: one member is enough, although it may have been removed while it was down.
         "refill-source": "confirmed", RefillsFromAnyMember = "any-member";
 
-        // Correct: a coordinator repeats a request as soon as a replica shows that it has caught up.
-        // Museum bug E21: it overlooks a replica that answers with news of its own, and the request fails.
+        // Correct: if a replica has dropped a request because it had an older layout, the
+        // coordinator resends the request as soon as the replica has the current layout.
+        // Museum bug E21: the coordinator notices that only from `Gossip`. If the replica sends
+        // `News` instead, the request fails.
         "ask-again": "after-news-too", AskedAgainAfterGossip = "after-gossip";
 
-        // Correct: a change may remove a node that is declared down but still runs. It first waits for the puts that
-        // were forwarded to that node. The removed node refuses its open gets.
-        // Museum bug E22: these requests time out.
+        // Correct: a layout change may remove a node that is declared down but still runs. The
+        // change first waits for the puts that were forwarded to that node. The removed node
+        // refuses its open gets.
+        // Museum bug E22: these puts and gets time out.
         "requests-at-removal": "ended", RequestsAbandoned = "abandoned";
 
-        // Correct: with last-writer-wins, a coordinator raises a stamp above its own copy and above what the client has read.
-        // Museum bug H5: it takes its clock as it is, as Cassandra does. A write at ALL can then lose to an older one.
+        // Correct: with last-writer-wins, a coordinator raises a put's timestamp above that of its
+        // own copy, and above the one that the client has read.
+        // Museum bug H5: the coordinator uses its clock unchanged, as Cassandra does. A write at
+        // level ALL can then lose to an older write.
         "stamp": "raised", StampAsGiven = "as-given";
 
-        // Correct: a member that gains keys in a change fetches only those.
-        // Earlier releases: it fetches all its keys again. That is only wasteful, and their traces need it.
+        // Correct: a member that gains keys in a layout change fetches only those keys.
+        // Earlier releases: the member fetches all its keys again. That is only wasteful. The
+        // choice exists so that traces of those releases still replay.
         "fetched-keys": "gained", FetchesKeptKeys = "all";
 
-        // Correct: a node records that the cleanup after a change has ended.
-        // Earlier releases: it scans again at each start. That is only wasteful, and their traces need it.
+        // Correct: a node records on its disk that the cleanup after a layout change has ended.
+        // Earlier releases: the node repeats the cleanup at each start. That is only wasteful. The
+        // choice exists so that traces of those releases still replay.
         "ended-cleanup": "recorded", CleanupRepeated = "repeated";
 
-        // Correct: a new or restored disk counts on far above the rollback counter that a neighbour reports.
-        // Earlier releases: it adds one, so a late counter of the lost disk makes it look like a backup.
+        // Correct: a node with a new or restored disk continues its rollback counter far above the
+        // value that a neighbour reports.
+        // Earlier releases: the node adds only one. A delayed message with a higher counter from
+        // the lost disk then makes the new disk look like a backup.
         "new-disk-counter": "far-above", NewDiskAddsOne = "next";
 
-        // Correct: a refill has large pages. It omits keys that are created meanwhile, and so does a lap of reaping.
-        // Earlier releases: pages are small, and both chase new keys. They may never end, and their journals need it.
+        // Correct: a refill uses large pages, and omits keys that are created after it began. A
+        // pass that removes tombstones omits new keys too.
+        // Earlier releases: pages are small, and both scans include new keys, so they may never
+        // end. The choice exists so that journals of those releases still replay.
         "new-keys": "omitted", ChasesNewKeys = "chased";
 
-        // Correct: a node repeats its rollback counter to a neighbour that refills. If a neighbour has forgotten it, a restart begins a new incarnation.
-        // Earlier releases: a new disk vouches for any backup of its neighbour, which then reuses dots and loses a write.
+        // Correct: a node resends its rollback counter to a neighbour that refills after a disk
+        // loss. If a restarted node finds that a neighbour has forgotten the counter, it begins a
+        // new incarnation.
+        // Earlier releases: a neighbour with a new disk lets any old backup pass the rollback
+        // check. The restored node then reuses dots and loses a write.
         "forgotten-counter": "repeated", ForgottenCounterVouches = "vouches";
 
-        // Correct: while data moves, a suspected owner gets a free fallback, or, if it is declared down, a next owner counts for it in the old quorum.
-        // Earlier releases: it has none if its fallback is also a next owner, and a sloppy put fails. So does one whose hint the cleanup passes on.
+        // Correct: while data moves, a suspected owner gets a fallback that has no other role in
+        // the put. If there is none and the owner is declared down, a node that gains the key
+        // counts for it in the old layout's quorum.
+        // Earlier releases: the owner has no fallback if that node is also an owner in the next
+        // layout, and a sloppy put fails. A put also fails if the cleanup moves its hint while it
+        // is open.
         "moving-fallback": "replaced", MovingFallbackDropped = "dropped";
 
         // Correct: a restored node resets the rollback counters that it stores for its neighbours.
-        // Earlier releases: it vouches for a neighbour's backup of the same day, which then reuses dots and loses a write.
+        // Earlier releases: the node keeps the old counters, so a neighbour's equally old backup
+        // passes the rollback check. That neighbour then reuses dots and loses a write.
         "restored-counters": "reset", RestoredCountersVouch = "kept";
 
-        // Correct: in a layout change, a request first takes the fallbacks that own the key in neither layout.
-        // Earlier releases: a get takes the node that gains the key, and fails because that node still fetches it.
+        // Correct: during a layout change, a request prefers fallbacks that own the key in neither
+        // layout.
+        // Earlier releases: a get may choose the node that gains the key. The get then fails,
+        // because that node is still fetching the key.
         "first-fallback": "free", FallbackInRingOrder = "next-on-ring";
 
-        // Correct: with `batches = "small"`, a limit of bytes ends the batches of the nodes with odd numbers.
-        // Earlier releases: the count ends all of them. That only tests less, and their traces need it.
+        // Correct: with `batches = "small"`, nodes with odd ids end a batch at a byte limit, and
+        // the other nodes at an item limit. The checker thus tests both limits.
+        // Earlier releases: all nodes use the item limit. That only tests less. The choice exists
+        // so that traces of those releases still replay.
         "small-batches": "count-or-bytes", SmallBatchesByCount = "count";
 
-        // Correct: a node that restarts ends a refill that has nobody left to ask.
-        // Earlier releases: such a refill stays without a timer. Their journals need that.
+        // Correct: at a restart, a node ends a refill that has no peer left to fetch from.
+        // Earlier releases: such a refill stays open, and no timer ever ends it. The choice exists
+        // so that journals of those releases still replay.
         "refill-at-restart": "reviewed", RefillNotReviewed = "kept";
     }
 }

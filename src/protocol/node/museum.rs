@@ -31,7 +31,8 @@ pub(super) fn hand_over_request(base: &mut Base, request: &Request) {
     }
 }
 
-/// The fallbacks that earlier releases choose in the layout of `list`. `None` for today's rule.
+/// Re-creates how earlier releases chose fallbacks: simply the next healthy nodes of `list`.
+/// Returns `None` if that bug is not enabled, and the caller then applies the current rule.
 pub(super) fn fallbacks_in_ring_order(
     base: &Base,
     list: PreferenceList<'_>,

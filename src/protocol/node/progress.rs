@@ -53,22 +53,25 @@ pub struct Layouts {
     pub is_founding: bool,
     pub is_unconfirmed: bool,
     pub view: View,
-    /// The present ring, and the one that data moves to. They are equal unless data moves.
+    /// The current ring, and the ring that a layout change moves data to. They are equal if no data
+    /// is moving.
     pub rings: [Arc<Ring>; 2],
-    /// The members that the change skips.
+    /// The members that are declared down, so that the layout change does not wait for them.
     pub down: BTreeSet<NodeId>,
-    /// The peers that have finished the present stage.
+    /// The peers that have finished the current stage of the layout change.
     pub finished: BTreeSet<NodeId>,
 }
 
 impl Node {
-    /// Returns `None` if the layout cannot change. Does not read the store.
+    /// Returns a snapshot of the node's layouts, or `None` if the cluster's layout cannot change.
+    /// Does not read the store.
     #[doc(hidden)]
     pub fn layouts(&self) -> Option<Layouts> {
         self.snapshot(&self.base.rings, self.change.confirmed.clone())
     }
 
-    /// The node's [`Node::layouts`] if it adopted `membership`.
+    /// Returns what [`Node::layouts`] would return if the node adopted `membership`. The node
+    /// itself does not change.
     #[doc(hidden)]
     pub fn layouts_with(&self, membership: Membership) -> Option<Layouts> {
         let rings = self.base.rings.after(&self.base.config, self.base.id, Arc::new(membership));

@@ -22,11 +22,11 @@ use serde::{Deserialize, Serialize, Serializer};
 #[serde(try_from = "Content")]
 pub struct Layout {
     content: Arc<Content>,
-    /// The hash of `content`, computed once. Gossip clones and compares layouts in most steps.
+    /// The hash of `content`. It is cached, because gossip compares layouts very often.
     hash: LayoutHash,
 }
 
-/// The part of a [`Layout`] that is encoded.
+/// The serialised fields of a [`Layout`]: everything except the cached hash.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 struct Content {
     strategy: Strategy,

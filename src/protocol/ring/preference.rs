@@ -142,7 +142,8 @@ impl Lists {
         let mut walk: Vec<u16> = nodes.indexes().collect();
         ring.iter().rev().for_each(|node| move_to_front(&mut walk, *node));
         let mut primaries = alloc::vec![NodeId(0); ring.len() * nodes.n];
-        // If each node is a zone of its own, the owners are simply the first N nodes of the walk.
+        // If no two nodes share a zone, the owners are simply the first N nodes of the walk.
+        // Otherwise they must be spread over the zones, which is slower.
         let has_zones = !nodes.zones.iter().copied().eq(nodes.indexes());
         for (node, first) in ring.iter().zip(primaries.chunks_exact_mut(nodes.n)).rev() {
             move_to_front(&mut walk, *node);

@@ -64,7 +64,8 @@ impl Settings {
                 "A read returns every write that was acknowledged before it while no node is suspected"
             }
         };
-        // Overlapping quorums do not help if one fault, or none, can lose the write itself.
+        // Overlapping quorums do not help if the write itself is lost. With W = 1, one lost disk is
+        // enough for that. Without dotted version vectors, a write can be lost without any fault.
         let is_fragile = self.w == 1 || self.versioning != Versioning::Dotted;
         let unless = if overlaps && is_fragile { ", unless that write is lost" } else { "" };
         // A crash can undo buffered writes on replicas that a read relies on.

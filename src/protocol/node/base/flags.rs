@@ -1,7 +1,8 @@
-//! The durable flags of a node. `recovery.rs` says what follows from them.
+//! The flags that a node keeps on its disk. `recovery.rs` describes how they restrict the node.
 //!
-//! [`RecordKey`] is released and cannot grow. So each flag is stored as a rollback counter that
-//! nothing else uses: of the node for itself, or for an id that no node's file can have.
+//! [`RecordKey`] is released, so it cannot get new variants for the flags. Each flag therefore uses
+//! the record of a rollback counter (*mark*) that is otherwise unused: a counter of the node for
+//! itself, or for the id `u64::MAX`, which no configuration file can give to a node.
 
 use super::Base;
 use crate::ids::NodeId;
@@ -15,14 +16,18 @@ pub enum Flag {
     /// No member has confirmed this node's layout since the node lost its disk
     /// (`change/confirmation.rs`).
     Unconfirmed,
-    /// This node may hold copies that their new owners have not fetched (`change/leftovers.rs`).
+    /// This node may hold copies of keys that it no longer owns, and the new owners may not have
+    /// fetched them. It must hand these copies off instead of dropping them
+    /// (`change/leftovers.rs`).
     Unfetched,
-    /// The cluster has run with `reap = "on"`, whatever the setting is now (`reaped.rs`).
+    /// The cluster has run with `reap = "on"` at some time, so tombstones may have been removed.
+    /// The flag stays set whatever the setting is now (`reaped.rs`).
     Reaped,
 }
 
 impl Flag {
-    /// The record that exists while the flag is set at `node`.
+    /// Returns the name of the record that stores this flag on `node`. The flag is set if the
+    /// record exists.
     pub fn name(self, node: NodeId) -> RecordKey {
         match self {
             Flag::Unconfirmed => RecordKey::MarkOf(node),
@@ -36,12 +41,14 @@ impl Flag {
     }
 }
 
-/// The version of the layout whose cleanup has ended. A mere flag would become wrong if an earlier
-/// release took the disk through a change.
+/// The record that stores the version of the last layout for which this node has finished deleting
+/// the copies that it no longer owns (the cleanup). A boolean would not be enough. An earlier
+/// release does not know this record, and would leave it set during a later layout change.
 const CLEANED: RecordKey = RecordKey::MarkOf(NodeId(u64::MAX));
 
 impl Base {
-    /// Whether the cleanup after the last change has ended (`change/leftovers.rs`).
+    /// Whether this node has finished the cleanup of old copies after the last layout change
+    /// (`change/leftovers.rs`).
     pub(crate) fn is_clean(&self) -> bool {
         !self.policy().has_flaw(Flaw::CleanupRepeated)
             && self.store.get(&CLEANED) == Some(Record::Mark(self.rings.view.version))

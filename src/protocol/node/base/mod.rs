@@ -35,7 +35,7 @@ use alloc::sync::Arc;
 use indexes::Sweep;
 use serde::Serialize;
 
-/// The size of a value that the checker writes, such as `v1`.
+/// The size in bytes of each value that the model checker writes, such as `v1`.
 const MODEL_VALUE_BYTES: usize = 2;
 
 /// The in-memory fields of `Base` as owned values, for decoding. [`Base::volatile`] returns the
@@ -55,7 +55,8 @@ pub(crate) struct Base<S: ?Sized = dyn Store> {
     pub(crate) sweep: Option<Sweep>,
     /// The layouts that this node uses. They are computed from `config` and `store`.
     pub(crate) rings: Rings,
-    /// A cache of [`Flag::Unconfirmed`], which every request needs.
+    /// A copy in memory of [`Flag::Unconfirmed`]. Every request checks that flag, and this field
+    /// saves a read of the store.
     is_unconfirmed: bool,
     /// The effects that the current input has produced so far. Empty between inputs.
     effects: Effects,
@@ -69,7 +70,8 @@ impl<S: Store> Base<S> {
     }
 
     /// Rebuilds a `Base` from a snapshot of its in-memory state and from its store. It reads only
-    /// the membership, because the checkpoint of a journal holds no other record.
+    /// the membership record from the store. It is also used to replay a journal (a recorded run),
+    /// whose checkpoint contains no other record.
     pub(crate) fn recall(
         config: Arc<Config>,
         store: S,
@@ -92,7 +94,8 @@ impl Base {
     }
 
     pub(super) fn unfinished(&self) -> impl Iterator<Item = Unfinished> {
-        // `rings` and `is_unconfirmed` are caches, which `stale_cache` compares.
+        // The pattern names every field, so that the author of a new field must decide whether it
+        // is unfinished work. `rings` and `is_unconfirmed` are caches; `stale_cache` checks them.
         let Base {
             suspects,
             sweep,
@@ -108,8 +111,11 @@ impl Base {
         suspicions.chain(sweep.as_ref().map(|_| Unfinished::Sweep))
     }
 
-    /// The most items and bytes of values in a page or batch, given those of a real node. With small
-    /// batches, either limit leaves room for one value: the count at even nodes, and the bytes at odd ones.
+    /// Returns the limits of a page or batch: the number of items, and the bytes of their values. A
+    /// real node uses `items` and `bytes` unchanged.
+    ///
+    /// The checker can ask for small batches, which hold one value. To test both limits, the item
+    /// limit then ends the batch on nodes with even ids, and the byte limit on nodes with odd ids.
     pub(crate) fn batch(&self, items: usize, bytes: usize) -> (usize, usize) {
         if self.fills_by_bytes() {
             (2, MODEL_VALUE_BYTES)
@@ -124,7 +130,9 @@ impl Base {
             && !self.policy().has_flaw(Flaw::SmallBatchesByCount)
     }
 
-    /// False only with the museum bug E20, which the replay of a released trace may need.
+    /// Whether the node resolves a split cluster, in which two different layouts have the same
+    /// version. This is true unless museum bug E20 is enabled, for example to replay a trace of an
+    /// earlier release.
     pub(crate) fn heals_splits(&self) -> bool {
         !self.policy().has_flaw(Flaw::RivalLayoutsStay)
     }
@@ -139,7 +147,8 @@ impl Base {
         !self.rings.target().contains(self.id)
     }
 
-    /// Whether the next stage removes `node`, and does not wait for it.
+    /// Whether the last stage of a layout change is about to remove `node` without waiting for it,
+    /// because an operator has declared it down.
     pub(crate) fn is_evicting(&self, node: NodeId) -> bool {
         self.rings.view.phase == Phase::Reading
             && self.rings.down.contains(&node)
@@ -217,9 +226,12 @@ impl<S: ?Sized> Base<S> {
         self.note(Note::Ignored(why));
     }
 
-    /// Finishes handling the current input, and returns its effects. Gossip and the like get the
-    /// view that the node has now. A request or an answer keeps the view in which it was made.
-    /// Otherwise a replica's answer for its old role would count for its new one.
+    /// Finishes handling the current input, and returns its effects.
+    ///
+    /// Each message carries the sender's view (its layouts), which the input may have changed.
+    /// Gossip and similar messages are updated to the current view. A request or an answer keeps
+    /// the view in which it was created. Otherwise an answer that a replica gave for its role in
+    /// the old layout would count for its role in the new layout.
     pub(crate) fn finish(&mut self) -> Effects {
         let mut effects = core::mem::take(&mut self.effects);
         let relabels_all = self.config.policy().has_flaw(Flaw::EarlierAnswerCounts);

@@ -1,8 +1,9 @@
-//! Remembers that the cluster has removed tombstones.
+//! Remembers that the cluster has removed (*reaped*) tombstones.
 //!
 //! Old copies can bring deleted values back even after `reap` is turned off. So a node sets
-//! [`Flag::Reaped`] when it starts without the setting on a disk that had it. Joiners and nodes with
-//! a new disk learn the flag from their peers ([`Extension::HasReaped`]).
+//! [`Flag::Reaped`] when it starts with `reap` off, on a disk that was last used with `reap` on.
+//! Joining nodes and nodes with a new disk learn the flag from their peers
+//! ([`Extension::HasReaped`]).
 
 use super::{Base, Flag, Recovery};
 use crate::ids::NodeId;
@@ -15,8 +16,9 @@ impl Base {
         self.config.settings().reap || self.is(Flag::Reaped)
     }
 
-    /// Sets the flag if the disk's last run removed tombstones, and this run does not. Call it at a
-    /// start, before the identity record is rewritten.
+    /// Sets `Flag::Reaped` if the previous run on this disk had `reap` turned on, and this run has
+    /// it off. Call this at startup, before the identity record is rewritten: that record is the
+    /// only evidence of the previous setting.
     pub(crate) fn remember_reaping(&mut self) {
         if !self.config.settings().reap
             && let Some(Record::Identity { indexes, .. }) = self.store.get(&RecordKey::Identity)
@@ -34,11 +36,14 @@ impl Base {
         self.set_flag(Flag::Reaped, true);
     }
 
-    /// Tells a peer with the same view of the flag, in reply to its first or periodic questions.
+    /// Tells `peer` that the cluster has removed tombstones, if that is so. The node does this in
+    /// reply to a `message` that peers send at startup or periodically. The caller has checked that
+    /// `peer` uses the same layouts.
     pub(crate) fn share_reaping(&mut self, peer: NodeId, message: &Message) {
         match message {
-            // This node may be a removed one, whose file alone still has the setting. A peer with a
-            // new disk asks for its rollback counter first.
+            // `AskMark` is the first message of a peer with a new disk. Answer it even if `reap` is
+            // still on here. This node may be a removed member, and the only node whose
+            // configuration still has that setting, so the peer cannot know it from its own file.
             Message::AnyLayout(AnyLayout::AskMark { .. })
                 if self.config.gossips() && self.may_have_reaped() =>
             {

@@ -1,4 +1,6 @@
-//! Classifies a node's step from one membership to the next, once for all mechanisms.
+//! Classifies what happens when a node adopts a new membership: for example, whether its layout
+//! change has ended, or whether it has missed a stage. All mechanisms of the node use this one
+//! result.
 
 use super::Base;
 use crate::membership::{Membership, Phase, Stage};
@@ -6,21 +8,22 @@ use crate::membership::{Membership, Phase, Stage};
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Transition {
     pub(crate) course: Course,
-    /// Whether the node has missed a stage. The losing side of a split has missed those of the winner.
+    /// Whether the node has missed a stage of a layout change. This includes a node on the losing
+    /// side of a split cluster, because it has not gone through the stages of the winning change.
     pub(crate) skips: bool,
 }
 
-/// What has become of the change that the node knew.
+/// What the new membership does to the layout change that the node knew about.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum Course {
-    /// It goes on, or one begins.
+    /// The change is still in progress, or a new change begins.
     #[default]
     Continued,
     Ended,
     Withdrawn,
-    /// A rival change from the same layout has won.
+    /// A competing change, which started from the same layout, has won and replaces this one.
     Replaced,
-    /// A change has ended that the node did not follow to its last stage.
+    /// A change has ended, but this node did not take part in its last stage.
     Missed,
 }
 

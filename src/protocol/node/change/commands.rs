@@ -64,9 +64,12 @@ pub(crate) fn check(base: &Base, command: &Command) -> Result<Option<Membership>
     }
 }
 
-/// Whether this node's refill waits only for a minority of suspects. The other neighbours have sent
-/// their copies in this node's layout. If they refill too, as after a restore, only a command to one
-/// of these nodes can end the wait.
+/// Whether this node's refill waits only for suspected nodes, and these are at most half of its
+/// neighbours. The other neighbours have sent their copies, so they use the same layout.
+///
+/// The node then accepts commands although it is still refilling. After a restore of the whole
+/// cluster, all running nodes may be in this state, and an operator must be able to remove the dead
+/// nodes through one of them.
 fn waits_for_the_dead(base: &Base) -> bool {
     let neighbours = &base.rings.neighbours;
     let missing = Vec::from_iter(neighbours.iter().filter(|peer| base.must_fetch_from(**peer)));

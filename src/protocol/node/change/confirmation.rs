@@ -1,19 +1,22 @@
 //! The confirmation of a node's layout after a disk loss (museum bug E15).
 //!
-//! An empty disk has the founding layout, and a backup has the layout of its day. The members, N, R
-//! and W may have changed since. So the node is *unconfirmed*, and coordinates no request, until a
-//! member gossips the same membership. An unconfirmed member sends `News` in place of `Gossip`, so
-//! two such nodes cannot confirm each other. Nodes of all releases answer equal `News` with
-//! `Gossip`, and older `News` with their own.
+//! A node with an empty disk knows only the cluster's first layout, and a backup has the layout of
+//! the time when it was made. The members, N, R and W may have changed since. So the node is
+//! *unconfirmed*, and coordinates no request, until a member gossips the same membership. An
+//! unconfirmed member sends `News` instead of `Gossip`, so two such nodes cannot confirm each
+//! other. A node of any release answers `News` with `Gossip` if it has the same membership, and
+//! with its own `News` if it has a newer one.
 //!
-//! If all members are unconfirmed, an operator or the shell must guess: `Command::Up` with the
-//! node's own id confirms its layout. A guess can be wrong, and so can a member that is itself
-//! behind. The node then serves on an old layout, and `leftovers.rs` saves its puts.
+//! If all members are unconfirmed, an operator or the shell must guess that a layout is current:
+//! `Command::Up` with the node's own id confirms its layout. A guess can be wrong, and so can a
+//! confirmation from a member that is itself outdated. The node then serves with an old layout, and
+//! `leftovers.rs` later hands its puts to the real owners.
 //!
-//! If tombstones were removed, such a member is worse: it may have been removed while it was down,
-//! and hold deleted values (museum bug B13). The node then takes no copies while it is unconfirmed,
-//! and needs half of the members. That is enough, because a change skips fewer than half. If too
-//! many members are unconfirmed for that, the node waits until it has heard all that are not
+//! If the cluster has removed tombstones, an outdated member is more dangerous: it may have been
+//! removed while it was down, and still hold deleted values (museum bug B13). The node then accepts
+//! no copies while it is unconfirmed, and needs the confirmation of half of the members. That is
+//! enough, because fewer than half of the members can miss a layout change. If too many members are
+//! unconfirmed themselves, the node instead waits until it has heard from every member that is not
 //! declared down.
 
 use super::Change;
@@ -22,11 +25,13 @@ use crate::membership::Command;
 use crate::node::base::{Base, Recovery};
 
 impl Change {
-    /// Records that `member` has the same membership as this node, and confirms the layout if that is
-    /// enough. `is_confirmed` is false if the member may have lost its disk too.
+    /// Records that `member` has the same membership as this node. Marks this node's layout as
+    /// confirmed if enough members have now reported it. `is_confirmed` is false if `member` may
+    /// have lost its disk too.
     pub(crate) fn vouch(&mut self, base: &mut Base, member: NodeId, is_confirmed: bool) {
         *self.vouchers.entry(member).or_default() |= is_confirmed;
-        // In the last stage, any number of leaving members can have missed the end of the change.
+        // Count only the members of the layout that gets use. In the last stage of a change, this
+        // excludes the leaving members: any number of them may have missed the end of the change.
         let members = base.rings.read().nodes();
         let confirmed = members.iter().filter(|it| self.vouchers.get(it) == Some(&true)).count();
         let is_skipped =

@@ -1,10 +1,12 @@
-//! Lets the checker's abstraction forget parts of the open requests. No real node calls this.
+//! Functions that erase parts of a node's open requests. The model checker's abstraction uses them
+//! to merge states that behave alike. No real node calls them.
 
 use super::{Origin, Pending};
 use crate::ids::RequestId;
 use crate::node::Node;
 
-/// Whether [`forget_spent_origins`] would change `node`.
+/// Whether `node` has a put that another node has forwarded to it, and that is already answered. If
+/// so, [`forget_spent_origins`] would change `node`.
 pub fn has_spent_origin(node: &Node) -> bool {
     let mut open = node.requests.open.values();
     open.any(
@@ -12,8 +14,10 @@ pub fn has_spent_origin(node: &Node) -> bool {
     )
 }
 
-/// Makes each answered put look as if its client had sent it to this node. Such a put never reads its
-/// origin again. A real node keeps it, because it is a part of the digests in released traces and journals.
+/// Erases which node has forwarded each answered put, as if the client had sent the put directly.
+/// This changes no behaviour, because the origin is only needed to send the answer. A real node
+/// keeps the origin, because the state hashes in traces and journals of earlier releases include
+/// it.
 pub fn forget_spent_origins(node: &mut Node) {
     for pending in node.requests.open.values_mut() {
         if let Pending::Put(put) = pending
@@ -24,7 +28,7 @@ pub fn forget_spent_origins(node: &mut Node) {
     }
 }
 
-/// Drops an open request without any effect.
+/// Removes the open request `id` from `node`, without sending an answer or cancelling a timer.
 pub fn forget_request(node: &mut Node, id: RequestId) {
     node.requests.take(id);
 }

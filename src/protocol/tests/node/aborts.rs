@@ -226,17 +226,18 @@ fn a_joiner_fetches_again_from_a_member_that_is_declared_up() {
     assert_eq!(sent(&town.fire(3, timer)).len(), 1);
 }
 
-/// The member n2 is declared down, but runs and proposes a rival change. The first change's joiner
-/// already has all confirmations. If it moved data now, both changes would, and neither could end.
+/// The member n2 is declared down, but still runs and proposes a competing (rival) change. The
+/// joiner of the first change already has all confirmations, but must not start to move data.
+/// Otherwise both changes could move data, and neither could end.
 #[test]
 fn a_rival_from_a_member_that_is_declared_down_does_not_split_the_cluster() {
-    // In one of the two orders, the rival has the larger hash.
+    // The change with the larger hash wins. Try both orders, so that the rival wins in one of them.
     for (first, rival) in [(3, 4), (4, 3)] {
         let mut town = Town::new((3, 2, 2), 3, 5);
         town.order(0, vec![Step::Join(member(first))]);
         town.take(0, Input::Operator(down(2)));
         town.order(2, vec![Step::Join(member(rival))]);
-        // Lose the confirmation that n1 sends to n0.
+        // Tell n1 about the change, but drop the confirmation that n1 sends back to n0.
         town.tell(1, 0, &town.membership(0));
         town.network.clear();
         for (from, to) in [(0, first), (first, 0), (first, 1)] {
@@ -251,7 +252,8 @@ fn a_rival_from_a_member_that_is_declared_down_does_not_split_the_cluster() {
     }
 }
 
-/// A rival change need not wait for n2, and would not notice its decision.
+/// n2 is declared down, so a competing change could go ahead without asking n2. That change would
+/// not notice that n2 had started to move data, so n2 must not do so.
 #[test]
 fn a_member_that_is_declared_down_does_not_start_to_move_data() {
     for (asker, phase) in [(2, Phase::Settled), (1, Phase::Moving)] {

@@ -145,8 +145,9 @@ impl World {
     }
 
     /// Lets all nodes gossip and exchange data for several rounds, and then checks that their
-    /// memberships agree. If the run `declares` nodes down, a non-member needs only the same view:
-    /// the members ignore its list of absent nodes.
+    /// memberships agree. `declares` says whether the run has declared nodes down. If so, a
+    /// non-member only needs the same view as the members. Its list of absent nodes may differ,
+    /// because the members ignore that list.
     fn settle(&mut self, declares: bool) -> Result<(), String> {
         self.town.network.clear();
         for _ in 0..12 {

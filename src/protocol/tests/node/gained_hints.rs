@@ -1,4 +1,5 @@
-//! A layout change waits for the hints of keys that their keeper gains.
+//! Tests that a layout change waits until a node has handed off its hints of the keys that it
+//! gains.
 
 use super::town::*;
 use dynamo_fixtures::*;
@@ -11,8 +12,9 @@ use dynamo_protocol::ring::Ring;
 use dynamo_protocol::settings::Quorum;
 use dynamo_protocol::store::Durability;
 
-/// n0 has fetched its new keys, and keeps two batches of hints of them for n1. Before those come two
-/// batches that n1 refuses, because it loses their keys.
+/// Builds a cluster in the middle of a layout change. n0 has fetched the keys that it gains, but
+/// still has four batches of hints of these keys for n1. n1 refuses the first two batches, because
+/// it loses their keys. The change waits for the other two batches.
 fn waiting() -> (Town, Membership) {
     let mut town = Town::of((2, 1, 2), 4, 4, Quorum::Sloppy);
     let (old, new) = (layout(2, 4), layout(2, 4).reweigh(NodeId(0), 3).unwrap());

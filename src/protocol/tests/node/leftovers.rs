@@ -1,4 +1,5 @@
-//! When an old owner drops its copy, and what a node on an old layout does.
+//! Tests when an old owner drops its copy after a layout change, and how a node with an outdated
+//! layout behaves.
 
 use super::moves::*;
 use super::town::*;
@@ -162,7 +163,8 @@ fn a_late_counter_of_a_lost_disk_does_not_make_the_new_one_a_backup() {
     }
 }
 
-/// With reaping, the cleanup visits even the keys that the node keeps.
+/// The test turns `reap` on, because the cleanup then visits even the keys that the node keeps. So
+/// a change that moves no key still starts a cleanup.
 #[test]
 fn a_cleanup_that_has_ended_begins_again_only_after_the_next_change() {
     let town = Town::founded_on(layout(2, 2), (1, 2), 3, Settings { reap: true, ..PLAIN });
@@ -181,7 +183,8 @@ fn a_cleanup_that_has_ended_begins_again_only_after_the_next_change() {
     }
 }
 
-/// The stages of a change after `settled` that moves no key.
+/// Returns the memberships at the four stages of a layout change that starts from `settled`. The
+/// change only gives n1 a new address, so it moves no key.
 fn readdressing(settled: &Membership) -> [Membership; 4] {
     let proposed = settled.propose(settled.current().readdress(NodeId(1), "there".into()).unwrap());
     let moving = proposed.advance();

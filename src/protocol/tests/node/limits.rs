@@ -355,7 +355,8 @@ fn a_key_of_many_actors_can_still_be_written_and_deleted() {
     assert_eq!(n0.values(), ["c"]);
 }
 
-/// Three nodes that crash every day for a year, with buffered writes, leave about this many actors.
+/// A context with 1,100 actors (writers in the version vector) is realistic, and must be accepted.
+/// Three nodes with buffered writes create about that many if they crash every day for a year.
 #[test]
 fn an_owner_without_a_copy_takes_the_context_of_an_old_key() {
     let mut n0 = Setup { w: 1, ..USUAL }.node(0);

@@ -193,7 +193,8 @@ fn a_neighbour_remembers_the_highest_mark() {
     assert_eq!(sent(&n1.crashed().hear(0, ask())), [(0, knows(4))]);
 }
 
-/// n0 may have lost its disk while n2 was away, and then counts from 0 for n2.
+/// n0 may have lost its disk while n2 was not a member. n0's rollback counter for n2 then restarts
+/// at 0, so n2's old, higher value would make n0's new disk look like a backup.
 #[test]
 fn a_node_that_becomes_a_neighbour_resets_the_stored_mark() {
     let mut town = Town::new((2, 2, 2), 2, 3);
@@ -314,7 +315,8 @@ fn restarts_in_doubt_do_not_lengthen_a_version_vector() {
     assert_eq!(n0.copy().unwrap().context().actors(), 2);
 }
 
-/// A counter that began at 1 would stay below the one that the neighbour has of the lost disk.
+/// The new disk must first learn the neighbour's stored rollback counter. If it began to count at
+/// 1, it would stay below the value that the neighbour has from the lost disk.
 #[test]
 fn a_new_disk_sends_no_counter_to_a_neighbour_that_has_never_answered() {
     let mut n0 = USUAL.amnesiac(0, LIFE.0).0;

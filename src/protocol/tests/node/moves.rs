@@ -430,7 +430,8 @@ fn the_last_stage_waits_for_old_forwards_to_a_down_node_and_makes_no_new_one() {
     assert!(scene.town.node(0).has_done());
 }
 
-/// Each layout alone would give the first free node to its own suspect.
+/// If each layout chose its fallbacks independently, both would pick the same node for their
+/// suspected owner. That node can replace only one of the two owners.
 #[test]
 fn a_suspected_old_owner_and_its_suspected_successor_get_different_fallbacks() {
     let mut town = Town::of((2, 1, 2), 4, 5, Quorum::Sloppy);

@@ -1,4 +1,5 @@
-//! Old copies stay out of a cluster that has ever removed tombstones.
+//! Tests that a cluster which has ever removed tombstones refuses outdated copies, because they
+//! could bring deleted values back.
 
 use super::town::*;
 use dynamo_fixtures::*;
@@ -26,7 +27,7 @@ fn turn_reaping_off(town: &mut Town) {
     }
 }
 
-/// The last stage of a change in which `leavers` leave.
+/// Returns the membership at the last stage (`Reading`) of a layout change that removes `leavers`.
 fn reading_without(town: &Town, leavers: &[u64]) -> Membership {
     let founding = town.founding();
     let next =
@@ -45,7 +46,7 @@ fn a_former_members_hints_stay_out_after_reaping_is_turned_off() {
         turn_reaping_off(&mut town);
         assert_eq!(sent(&town.fire(2, Timer::Handoff(NodeId(0)))).is_empty(), has_reaped);
         town.network.clear();
-        // n1 can know of the reaping only from n0.
+        // After losing its disk, n1 can learn only from n0 that tombstones were removed.
         town.lose_disk(1);
         town.gossip(1, 0);
         for id in [0, 1] {

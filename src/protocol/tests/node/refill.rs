@@ -430,7 +430,7 @@ fn so_many_objects_make_a_page() {
 
 #[test]
 fn so_many_bytes_make_a_page() {
-    // The key and the version count too.
+    // The byte limit also counts each object's key and version, so subtract their size.
     let sample = (name(0), object_of(USUAL, 1, 1, &"v".repeat(100_000)));
     let half = MAX_PAGE_BYTES / 2 - (postcard::to_allocvec(&sample).unwrap().len() - 100_000);
     assert_eq!(pages(&mut holding(3, 2, half), 0), [(2, None)]);

@@ -1,4 +1,5 @@
-//! A split heals, whatever the two sides have done, and keeps the puts of both.
+//! Tests a cluster that has split into two sides with different layouts. Whatever changes the sides
+//! have made, they must end with one layout, and keep the puts of both sides.
 
 use super::town::*;
 use dynamo_fixtures::*;
@@ -9,11 +10,11 @@ use dynamo_protocol::message::{Answer, Request};
 
 const NODES: u64 = 6;
 
-/// Each side has two of the four founders, and one joiner.
+/// The nodes on each side of the split: two of the four founding members, and one joining node.
 const SIDES: [[u64; 3]; 2] = [[0, 1, 4], [2, 3, 5]];
 
-/// Returns the stages of two changes. The first replaces a founder of the other side by the joiner of
-/// `side`, and the second changes a weight.
+/// Returns the memberships at all stages of the two layout changes that `side` makes. The first
+/// change replaces a member of the other side by the joiner of `side`. The second changes a weight.
 fn history(town: &Town, side: usize) -> Vec<Membership> {
     let (mut known, mut all) = (town.founding(), Vec::new());
     let first =
@@ -26,7 +27,8 @@ fn history(town: &Town, side: usize) -> Vec<Membership> {
     all
 }
 
-/// Delivers the messages between `nodes`, loses all others, and returns the answers to clients.
+/// Delivers the pending messages that are addressed to `nodes`, and drops all others. Returns the
+/// answers that these nodes send to clients.
 fn deliver(town: &mut Town, nodes: &[u64]) -> Vec<Answer> {
     let mut all = Vec::new();
     while let Some((from, to, view, message)) = town.network.pop_front() {
@@ -37,7 +39,8 @@ fn deliver(town: &mut Town, nodes: &[u64]) -> Vec<Answer> {
     all
 }
 
-/// Leads a side through the first `stages` of its history, and returns the keys that it then stores.
+/// Takes `side` through the first `stages` stages of its layout changes, cut off from the other
+/// side. Then sends it puts, and returns the keys of the puts that it has acknowledged.
 fn serve_apart(town: &mut Town, side: usize, stages: usize) -> Vec<Key> {
     let nodes = SIDES[side];
     for known in &history(town, side)[..stages] {
@@ -52,7 +55,7 @@ fn serve_apart(town: &mut Town, side: usize, stages: usize) -> Vec<Key> {
     };
     let clients = (1..30).map(|number| 100 * side as u64 + number);
     let keys = clients.filter(stores).map(|client| Key::from(&*client.to_string())).collect();
-    // End the puts that have found no quorum.
+    // Restart the nodes, to discard the open puts that have not reached a quorum.
     nodes.into_iter().for_each(|id| drop(town.restart(id)));
     keys
 }
