@@ -1,4 +1,4 @@
-//! Formats values for messages. The crates that print share these helpers.
+//! Helpers that format values for messages to users. Several crates share them.
 
 use alloc::format;
 use alloc::string::{String, ToString};

@@ -57,10 +57,11 @@ pub(crate) struct Connection<'a> {
     /// Whether the client has sent `MULTI` to start a transaction. If so, the gateway must not
     /// execute its commands, because it cannot execute them atomically.
     is_after_multi: bool,
-    /// Whether the last `SELECT` of the open transaction names another database than 0.
+    /// Whether the last `SELECT` in the open transaction asks for a database other than 0.
     has_queued_other_database: bool,
-    /// Whether the client has asked for another database than 0. Many clients ignore the refusal,
-    /// and their writes would then replace the keys of database 0.
+    /// Whether the client has asked for a database other than 0, which does not exist. The gateway
+    /// then refuses its commands on keys. Many clients ignore the error from `SELECT`, and their
+    /// writes would otherwise overwrite the keys of database 0.
     wants_other_database: bool,
     line: Line,
     store: Option<Store<'a>>,
@@ -165,7 +166,9 @@ impl<'a> Connection<'a> {
             ("client", [what, _, _]) if is(what, "setinfo") => Ok(Reply::OK),
             ("client", [what, mode]) if is(what, "reply") && is(mode, "on") => Ok(Reply::OK),
             ("client", [what, _]) if is(what, "reply") => {
-                // The client reads no reply now, so it would take each later reply for that of another command.
+                // The client wants to turn replies off, which is not supported. Close the
+                // connection: the client does not expect this error, and would match all later
+                // replies to the wrong commands.
                 self.has_quit = true;
                 Err("ERR this store answers every command; the connection is closed".into())
             }
@@ -177,8 +180,8 @@ impl<'a> Connection<'a> {
         }
     }
 
-    /// Ends a transaction, logs out, and forgets the name, the protocol version, the database and
-    /// the contexts.
+    /// Implements `RESET`: ends any transaction, and logs the client out. Also resets the
+    /// connection's name, protocol version and database, and forgets the contexts of its reads.
     fn reset(&mut self) -> Reply {
         (self.name, self.version, self.is_after_multi) = (None, 2, false);
         self.wants_other_database = false;

@@ -8,8 +8,8 @@
 //! | module | purpose |
 //! |---|---|
 //! | `line`, `tls` | a connection's bytes, its deadlines, and whether its client has given up |
-//! | `lookups` | the nodes' addresses, and the cluster that they must lead to |
-//! | `pauses` | notices a pause of the process |
+//! | `lookups` | resolves the nodes' addresses, and checks which cluster they belong to |
+//! | `pauses` | detects that the gateway's process was paused |
 //! | `wire` | reads commands, writes replies |
 //! | `commands` | lists all commands, and implements those that concern the connection |
 //! | `refusals` | says why a command is refused |
@@ -109,14 +109,15 @@ impl Drop for Place {
 }
 
 impl Gateway {
-    /// Fails if the settings cannot be used, for example if a TLS file cannot be read, or if the
-    /// nodes are of different clusters.
+    /// Creates a gateway. Fails if the settings cannot be used, for example if a TLS file cannot be
+    /// read, or if the nodes belong to different clusters.
     pub fn new(settings: Settings) -> Result<Gateway> {
         Gateway::with_addresses(settings, None)
     }
 
-    /// Like [`Gateway::new`], but serves only the cluster with this `name` in `[cluster]`, or with
-    /// this id. Fails if only nodes of other clusters answer.
+    /// Like [`Gateway::new`], but serves only the cluster called `name`. That is either the `name`
+    /// in the cluster's table `[cluster]`, or the cluster's id. Fails if all nodes that answer
+    /// belong to other clusters.
     pub fn for_cluster(settings: Settings, name: &str) -> Result<Gateway> {
         Gateway::with_addresses(settings, Some(name))
     }
@@ -152,7 +153,8 @@ impl Gateway {
         })
     }
 
-    /// Sends requests only to the nodes in the settings, as `Client::server_driven` does.
+    /// Makes the gateway send requests only to the nodes in its settings, instead of directly to
+    /// each key's owners. See `Client::server_driven`.
     #[must_use]
     pub fn server_driven(self) -> Gateway {
         Gateway { is_server_driven: true, ..self }

@@ -1,12 +1,13 @@
 //! A client's TCP connection with an overall deadline. A timeout per read would not be enough: a
 //! client that sends one byte now and then could stay for ever.
 //!
-//! **The end of a connection.** A client that gives up closes its connection. A client such as
-//! `nc -N` closes only its sending half, and still waits for the replies. Both send a TCP FIN.
-//! If the gateway sees the FIN before the client has waited [`SLOW`], the client has not given up.
-//! Otherwise only sending tells them apart: a fully closed socket answers data with a reset. So
-//! before its next put, the gateway sends the first byte of the reply that the client waits for.
-//! If that reply then becomes an error, the gateway can only close the connection.
+//! **Detecting that a client has given up.** A client that gives up closes its connection. A client
+//! such as `nc -N` closes only its sending half, and still waits for the replies. Both send a TCP
+//! FIN. If the gateway sees the FIN before the client has waited [`SLOW`], it assumes that the
+//! client has not given up. Otherwise the gateway can tell the two cases apart only by sending
+//! data, because a fully closed socket answers data with a TCP reset. So before its next put, the
+//! gateway sends a *probe*: the first byte of the reply that the client waits for. If the put then
+//! fails, an error reply no longer fits that byte, and the gateway can only close the connection.
 
 use crate::pauses::Pauses;
 use crate::wire::{Outcome, first_byte};
@@ -22,7 +23,8 @@ use std::time::{Duration, Instant};
 /// After this much idle time, the kernel starts to send TCP keepalive probes.
 const KEEPALIVE: Duration = Duration::from_secs(300);
 
-/// How long the gateway waits for a reset after its probe. It must exceed the round-trip time.
+/// How long the gateway waits for a TCP reset after it has sent data to a client that may have
+/// closed its socket. This must exceed the round-trip time.
 const RESET_WITHIN: Duration = Duration::from_millis(250);
 
 pub(crate) trait Stream: Read + Write {}
@@ -42,9 +44,11 @@ const MAX_BACKLOG: usize = 64 << 20;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Peer {
     Open,
-    /// The client has stopped sending after a long wait, and has been sent nothing since.
+    /// The client has sent a TCP FIN after a long wait. It may have given up, or may still read
+    /// replies. The gateway has not yet sent any data to find out.
     Unknown,
-    /// The client has been sent data. If it has given up, a reset arrives by this time.
+    /// The gateway has sent data after the client's FIN. If the client has closed its whole socket,
+    /// a TCP reset arrives before this time.
     Probed(Instant),
     /// The client closed its sending half. It may still read replies.
     HalfClosed,
@@ -54,12 +58,13 @@ enum Peer {
 /// How replies are encoded on the socket.
 #[derive(Clone, Copy)]
 pub(crate) enum Encoding {
-    /// This version of the Redis protocol.
+    /// Unencrypted, in this version of the Redis protocol (2 or 3).
     Plain(usize),
     Tls,
 }
 
-/// The first byte of each record of TLS 1.3 after the handshake.
+/// The first byte of every TLS 1.3 record after the handshake. So on a TLS connection, every reply
+/// begins with this byte.
 const TLS_RECORD: u8 = 0x17;
 
 /// A shared handle to a client's TCP connection. The TLS stream owns one clone, so the code that
@@ -73,9 +78,10 @@ struct Shared {
     is_logged_in: Cell<bool>,
     peer: Cell<Peer>,
     encoding: Cell<Encoding>,
-    /// The first byte of the replies that are ready but not yet written.
+    /// If some replies are complete but not yet written, the first byte of the first one.
     ready: Cell<Option<u8>>,
-    /// The byte that was sent ahead of its reply.
+    /// The first byte of the next reply, if it was already sent as a probe of the connection. The
+    /// next write skips this byte.
     ahead: Cell<Option<u8>>,
     /// When the client began to wait for its next reply.
     waits_since: Cell<Instant>,
@@ -128,7 +134,9 @@ impl Line {
         self.0.ready.set(None);
     }
 
-    /// Records a result whose reply is written together with those of later commands.
+    /// Records that the reply `outcome` is complete, but will be written later, together with the
+    /// replies to further commands. A probe of the connection must then send this reply's first
+    /// byte.
     pub(crate) fn hold_back(&self, outcome: &Outcome) {
         self.0.ready.set(Some(self.next_byte(outcome)));
     }
@@ -154,7 +162,7 @@ impl Line {
         self.0.waits_since.get().elapsed() >= SLOW
     }
 
-    /// Takes note if the client has closed the connection.
+    /// Checks without blocking whether the client has closed the connection, and updates `peer`.
     pub(crate) fn poll(&self) {
         if self.read_ahead().is_err() {
             self.0.peer.set(Peer::GaveUp);
@@ -167,15 +175,17 @@ impl Line {
         self.0.peer.get() == Peer::Open
     }
 
-    /// Whether the client has closed the whole connection. `expected` is the result that the first
-    /// unfinished command will have if it succeeds.
+    /// Whether the client has given up and closed the whole connection. If that is unclear, probes
+    /// the connection: sends the first byte of the next reply early, and waits for a TCP reset.
+    /// `expected` is the reply that the first unfinished command will have if it succeeds.
     pub(crate) fn has_given_up(&self, expected: &Outcome) -> bool {
         let Shared { socket, peer, ahead, .. } = &*self.0;
         if !self.is_open() && peer.get() == Peer::Unknown {
             let byte = self.next_byte(expected);
             match (&*socket).write_all(&[byte]) {
                 Ok(()) => ahead.set(Some(byte)),
-                // A full send buffer needs no probe: a socket that closes with unread data resets.
+                // The send buffer is full, so the client has unread data and no probe is needed. A
+                // socket that is closed with unread data sends a TCP reset by itself.
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {}
                 Err(_) => peer.set(Peer::GaveUp),
             }

@@ -1,4 +1,5 @@
-//! Keeps the gateway's book up to date: asks each address of the host names for its cluster.
+//! Keeps the gateway's list of node addresses (`Book`) up to date. A background thread resolves the
+//! nodes' host names, and asks each address which cluster it belongs to.
 
 use crate::Settings;
 use anyhow::Result;
@@ -14,12 +15,13 @@ use std::time::Duration;
 pub(crate) struct Lookups {
     book: RwLock<Book>,
     names: Names,
-    /// The routing table of all connections, with its cluster.
+    /// The routing table that all connections share, and the id of the cluster that it describes.
     table: Mutex<Option<(LayoutHash, Option<SharedTable>)>>,
 }
 
 impl Lookups {
-    /// Asks the nodes now, and then on a thread that ends with the result.
+    /// Resolves `hosts` and asks these nodes for their cluster. Then starts a thread that repeats
+    /// this periodically, until the returned `Lookups` is dropped.
     pub(crate) fn start(
         settings: &Settings,
         hosts: &[Host],
@@ -27,7 +29,9 @@ impl Lookups {
         log: fn(&str),
     ) -> Result<Arc<Lookups>> {
         let names = Names::watch(hosts);
-        // Without a named cluster, any slow name may show that the hosts are of two clusters.
+        // If the user has named no cluster, wait until all host names are resolved. Even the
+        // slowest name may reveal that the hosts belong to two different clusters, which is an
+        // error.
         let are_all_known =
             names.wait(if cluster.is_some() { PING_TIMEOUT } else { Duration::MAX });
         let mut book = Book::new(&[], cluster);
@@ -73,12 +77,13 @@ impl Lookups {
         self.book.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Records a cluster that a connection has met before any lookup.
+    /// Records `cluster` as the gateway's cluster, if none is known yet. A connection can reach a
+    /// node before any lookup has got an answer.
     pub(crate) fn meet(&self, cluster: LayoutHash) {
         self.book.write().unwrap_or_else(PoisonError::into_inner).meet(cluster);
     }
 
-    /// Gives `client` the routing table of its cluster, which all connections share.
+    /// Makes `client` use the routing table that all connections to its cluster share.
     pub(crate) fn share_table(&self, client: &mut Client) {
         let Some(cluster) = internal::cluster(client) else { return };
         let mut latest = self.table.lock().unwrap_or_else(PoisonError::into_inner);
@@ -87,7 +92,9 @@ impl Lookups {
         internal::share_table(client, table);
     }
 
-    /// Also asks the known members, if only other clusters answer.
+    /// Asks the addresses `resolved` for their cluster. If all answers come from other clusters,
+    /// also asks the known members of the gateway's cluster. The gateway must not switch to another
+    /// cluster while its own still runs.
     fn ask(&self, caller: &mut Caller, resolved: &[SocketAddr]) -> Answers {
         let mut answers = ask(caller, resolved);
         if !answers.is_empty()

@@ -1,11 +1,11 @@
 //! Decides which sibling `GET` shows.
 //!
 //! Request ids sort by the start of their session, so they do not tell which put was later. A new
-//! session for each put would overflow the nodes' session tables. So a gateway uses a *timestamp*,
-//! in microseconds since 1970, as the sequence number of a put.
+//! session for each put would fix that, but would overflow the nodes' session tables. So a gateway
+//! uses a *timestamp*, in microseconds since 1970, as the sequence number of a put.
 //!
-//! A put exceeds both the id and the timestamp of every sibling that the gateway knows. Clocks
-//! therefore order only puts that did not see each other.
+//! A new put gets a higher request id and a higher timestamp than every sibling that the gateway
+//! has read. So clocks decide only between puts that did not see each other.
 
 use crate::writes::SLOW;
 use dynamo_client::wire::now_us;
@@ -13,7 +13,8 @@ use dynamo_protocol::ids::{ClientId, RequestId};
 use dynamo_protocol::versions::Written;
 use std::ops::Range;
 
-/// The sequence numbers that are timestamps: the years 2005 to 2255. Other clients count from 1.
+/// The range of sequence numbers that are taken as timestamps: the years 2005 to 2255 in
+/// microseconds. Clients other than gateways count from 1, so their numbers are far lower.
 const TIMESTAMPS: Range<u64> = 1 << 50..1 << 53;
 
 /// The time at which a write began.
@@ -25,19 +26,23 @@ impl Timestamp {
         Timestamp(now_us())
     }
 
-    /// The entry for `Put::after` that gives a put this timestamp.
+    /// Returns a request id to add to `Put::after`. The put's sequence number must then exceed this
+    /// timestamp, which is how a put gets its timestamp.
     pub(crate) fn as_bound(self) -> RequestId {
         RequestId { client: ClientId(0), sequence: self.0 }
     }
 
-    /// Whether `sibling` was written while this write was already slow.
+    /// Whether `sibling` is a newer write, which began at least `SLOW` after this write. The client
+    /// may then have given up on this write and sent the newer one. A timestamp in the future does
+    /// not count.
     pub(crate) fn is_overtaken_by(self, sibling: &Written) -> bool {
         (self.0 + SLOW.as_micros() as u64..=now_us()).contains(&sibling.by.sequence)
     }
 }
 
-/// Returns the sibling with the highest timestamp. If the highest request id has no timestamp, that
-/// sibling wins instead: gateways of earlier releases order their puts by id alone.
+/// Returns the sibling that `GET` shows, normally the one with the highest timestamp. If the
+/// sibling with the highest request id has no timestamp, that sibling wins instead. It may come
+/// from a gateway of an earlier release, which orders its puts by id alone.
 pub(crate) fn latest<'a>(siblings: impl IntoIterator<Item = &'a Written>) -> Option<&'a Written> {
     let timestamp = |it: &Written| Some(it.by.sequence).filter(|it| TIMESTAMPS.contains(it));
     let pairs = siblings.into_iter().map(|it| (it, it));

@@ -9,8 +9,11 @@ pub(crate) type Versions = (Vec<Written>, Context);
 
 const IN_DOUBT: &str = "CLUSTERDOWN no owner of the key answers, so it may have a value";
 
-/// Fails if the read is in doubt. After a nil, an application would write the key without its value,
-/// and the next `SET` would replace both siblings.
+/// Like `versions`, but fails if the read is *in doubt*: it found nothing, but only fallbacks
+/// answered, so the key may still have a value.
+///
+/// A nil reply would be dangerous. The application would write the key as if it were new, which
+/// adds a sibling to the hidden value. The next `SET` would replace both, and lose that value.
 pub(crate) fn certain_versions(read: Result<Read, ClientError>) -> Outcome<Versions> {
     if read.as_ref().is_ok_and(Read::is_in_doubt) {
         return Err(IN_DOUBT.into());

@@ -1,5 +1,5 @@
-//! Says why a Redis command is refused. A library often sends commands that its user never wrote, so
-//! the syntax alone explains nothing.
+//! Builds the errors for unsupported Redis commands. Each error names the missing feature. Client
+//! libraries often send commands that their user never wrote, so a syntax error would not help.
 
 use crate::commands::{is, usage};
 
@@ -7,7 +7,8 @@ const NO_EXPIRY: &str = "keys cannot expire here; turn off expiry in your client
 const NOT_ATOMIC: &str = "this store cannot read and write a key atomically; use GET and SET, or DYNAMO.GET and DYNAMO.SET";
 pub(crate) const ONE_DATABASE: &str = "this store has only database 0";
 
-/// Common commands that the gateway lacks, by cause.
+/// Common Redis commands that the gateway does not support. Each entry has command names, separated
+/// by spaces, and the reason that the error message gives for them.
 const MISSING: [(&str, &str); 11] = [
     ("setex psetex getex expire pexpire expireat pexpireat", NO_EXPIRY),
     (
@@ -47,7 +48,8 @@ pub(crate) fn refusal(name: &str, arguments: &[&[u8]]) -> String {
             "ERR this store sends no invalidations; turn off client-side caching".into()
         }
         _ => match MISSING.iter().find(|(names, _)| has(&[name.as_bytes()], names)) {
-            // Clients look for "unknown command" before they try another command.
+            // Keep the words "unknown command". Client libraries look for them to decide whether to
+            // fall back to another command.
             Some((_, cause)) => format!("ERR unknown command '{name}': {cause}"),
             None => usage(name),
         },

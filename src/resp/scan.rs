@@ -1,5 +1,6 @@
 //! The `SCAN` command. A Redis cursor is a number, but a scan of the cluster resumes at a key. So
-//! the gateway remembers the key and the horizons for each cursor number.
+//! the gateway remembers that key for each cursor number. It also remembers the scan's *horizons*:
+//! for each node, the moment after which newly created keys are skipped, so that the scan ends.
 
 use crate::commands::{is, usage};
 use crate::store::shown;
@@ -25,7 +26,8 @@ pub(crate) type Cursors = VecDeque<(u64, Key, Arc<Horizons>)>;
 pub(crate) struct Scanner {
     bulk: Option<Bulk>,
     cluster: Option<LayoutHash>,
-    /// The nodes from which `bulk` has learned the members.
+    /// The node addresses with which `bulk` was created. If the gateway's addresses change, `bulk`
+    /// is created again.
     nodes: Vec<SocketAddr>,
 }
 
@@ -69,7 +71,8 @@ impl Scanner {
         let (bulk, mut horizons) =
             (self.bulk.insert(bulk.map_err(down)?), Horizons::clone(&shared));
         let copies = scan_within(bulk, &span, &mut horizons).map_err(down)?;
-        // The cursors of one scan share their horizons, which rarely change.
+        // All cursors of one scan share one copy of the horizons, to save memory. Allocate a new
+        // copy only if the horizons have changed, which is rare.
         if horizons != *shared {
             shared = Arc::new(horizons);
         }

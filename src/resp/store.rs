@@ -9,9 +9,9 @@
 //!
 //! A client may give up on a slow `SET` and write the key again. The slow `SET` could then read
 //! that newer write and replace it. So the gateway checks the connection between the read and the
-//! put. If the connection is still open, the client had not given up during the read. If it is half
-//! closed (`line.rs`), the client probably still waits, but may have moved on. The put is then sent
-//! only if no later write of the key has overtaken it.
+//! put. If the connection is still open, the client had not given up during the read. If the client
+//! has closed only its sending half (`line.rs`), it probably still waits, but may have given up.
+//! The put is then sent only if no newer write of the key has begun in the meantime.
 
 use crate::Gateway;
 use crate::line::Line;
@@ -73,7 +73,8 @@ struct Write {
     /// The "maybe applied" error of an earlier attempt, if there was one. It is reported instead of
     /// any later error.
     doubt: Option<String>,
-    /// Whether the read found a later write, which may have come through another gateway.
+    /// Whether the read found a value that was written after this write began. That newer write may
+    /// have come through another gateway.
     is_overtaken: bool,
 }
 
@@ -87,9 +88,9 @@ pub(crate) struct Store<'a> {
     client: Client,
     lookups: &'a Lookups,
     connection: usize,
-    /// The nodes that `client` has.
+    /// The node addresses that were last given to `client`.
     nodes: Vec<SocketAddr>,
-    /// The cluster that the contexts are from.
+    /// The id of the cluster that the remembered contexts were read from.
     cluster: Option<LayoutHash>,
     line: Line,
     writes: &'a Writes,
@@ -133,7 +134,9 @@ impl Store<'_> {
         })
     }
 
-    /// Returns whether the client has talked to another cluster than the book's.
+    /// Updates the client with the gateway's current node addresses and cluster (`Book`). Returns
+    /// whether the client has so far talked to a different cluster. In that case the remembered
+    /// contexts are invalid, and are dropped.
     fn follow_book(&mut self) -> bool {
         let met = internal::cluster(&self.client);
         if let (None, Some(met)) = (self.cluster, met) {
@@ -159,8 +162,9 @@ impl Store<'_> {
         self.older_contexts.clear();
     }
 
-    /// Starts the timeout of the next commands. If they write, the client stops waiting at its end too.
-    /// A later reply could come after a Redis library has given up, and has sent the write again.
+    /// Sets the deadline for the next commands. If they include `writes`, the cluster client also
+    /// stops waiting for the nodes at that deadline. Otherwise a write could still be running after
+    /// the Redis library has timed out and sent it again.
     fn start_timeout(&mut self, writes: bool) {
         self.deadline = Instant::now() + self.timeout;
         internal::set_deadline(&mut self.client, writes.then_some(self.deadline));
@@ -182,7 +186,9 @@ impl Store<'_> {
         let reads = self.read_all(&Vec::from_iter(batch.iter().map(|it| it.key.clone())));
         let (mut outcomes, mut writes) = (Vec::with_capacity(batch.len()), Vec::new());
         for (place, (access, read)) in batch.iter().zip(reads).enumerate() {
-            // A `SET` in doubt replaces nothing, and its reply does not depend on the read.
+            // A `SET` may go on even if its read is in doubt (only fallbacks answered, and found
+            // nothing). Its put then replaces no version, and its reply does not depend on the
+            // read.
             let is_set = matches!(access.action, Action::Set(_));
             outcomes.push(match if is_set { versions(read) } else { certain_versions(read) } {
                 _ if access.is_write() && !may_write => Err(BLOCKED.into()),
@@ -257,7 +263,9 @@ impl Store<'_> {
                     };
                     writes.extract_if(.., is_it).for_each(|it| it.fail(CLOSED.into(), outcomes));
                 };
-                // The probe needs the first reply, so the known errors come before it.
+                // First fail the overtaken writes, and only then probe the connection. The probe
+                // sends the first byte of the first reply, so it must know whether that reply is an
+                // error.
                 abandon(false, outcomes);
                 abandon(self.line.has_given_up(&outcomes[0]), outcomes);
             }
@@ -331,7 +339,8 @@ impl Store<'_> {
         let (key, value) = (Key(key.into()), value.map(|value| Value(value.into())));
         self.start_timeout(true);
         if self.lookups.book().cluster().is_none() {
-            // A read settles the gateway's cluster, even if it finds no quorum.
+            // The gateway does not know its cluster yet. Read the key first, because any node's
+            // answer identifies the cluster, even if the read reaches no quorum.
             _ = self.read(&key);
         }
         let mut after = vec![Timestamp::now().as_bound()];
@@ -376,10 +385,13 @@ impl Store<'_> {
         reads
     }
 
-    /// Sends the puts while the client waits for the reply `expected`.
+    /// Sends the puts, and keeps trying only until the deadline or until the Redis client gives up.
+    /// `expected` is the reply that this client waits for; a probe of the connection sends its
+    /// first byte.
     fn put_all(&mut self, puts: &[&Put], expected: &Outcome) -> Vec<Result<(), PutError>> {
         if self.follow_book() {
-            // Their contexts are of the old cluster, which may also have applied them.
+            // The gateway has switched to another cluster, so fail the puts. Their contexts come
+            // from the old cluster, and an earlier attempt may already have been applied there.
             return puts.iter().map(|_| Err(PutError::NobodyThere)).collect();
         }
         let note = |((id, result), put): ((_, Result<_, _>), &&Put)| {

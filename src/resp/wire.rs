@@ -11,11 +11,13 @@ use std::io::{self, BufRead, Error, ErrorKind, Read as _, Result};
 /// The maximum size of a command. A key, value and context of maximum size fit.
 pub(crate) const MAX_BYTES: u64 = 2 << 20;
 
-/// A command that is too large is still read to its end, up to this size. Clients read no reply
-/// while they send, so they would report a reset in place of the error.
+/// The maximum size of an oversized command that the gateway still reads to its end and discards.
+/// Clients do not read while they send. If the gateway closed the connection early, they would
+/// report a connection reset instead of the gateway's error message.
 pub(crate) const MAX_SKIPPED_BYTES: u64 = 1 << 30;
 
-/// The error for a command that was read and dropped. The connection can go on.
+/// The error kind for an oversized command that was read and discarded. The connection stays
+/// usable.
 pub(crate) const SKIPPED: ErrorKind = ErrorKind::FileTooLarge;
 
 /// The maximum size of a command before the client has logged in.
@@ -138,7 +140,8 @@ pub(crate) enum Reply {
     Map(Vec<(&'static str, Reply)>),
 }
 
-/// The first byte of the encoded reply, which gives its type.
+/// Returns the first byte that `outcome` has when it is encoded in this `version` of the Redis
+/// protocol. That byte gives the reply's type.
 pub(crate) fn first_byte(outcome: &Outcome, version: usize) -> u8 {
     match (outcome, version) {
         (Err(_) | Ok(Reply::Error(_)), _) => b'-',

@@ -23,15 +23,18 @@ pub(crate) struct Writes {
     doubted: Mutex<Doubted>,
 }
 
-/// The most keys in [`Doubted`]. Above it, the half with the lowest timestamps is forgotten.
+/// The maximum number of keys in [`Doubted`]. When it is exceeded, the half of the keys with the
+/// lowest timestamps is forgotten.
 const MAX_DOUBTED: usize = 4096;
 
-/// The puts whose outcome is unknown.
+/// A summary of the request ids of puts whose outcome is unknown. Such a put may still appear as a
+/// sibling, so later puts of its key must use higher ids.
 #[derive(Default)]
 struct Doubted {
-    /// The highest of their sessions.
+    /// The highest session id among these puts.
     session: Option<ClientId>,
-    /// The highest timestamp for each key. One from a wrong clock must not pass to other keys.
+    /// For each key, the highest timestamp among these puts. It is kept per key, so that a
+    /// timestamp from a wrong clock does not spread to other keys.
     timestamps: HashMap<Key, u64>,
 }
 
@@ -91,7 +94,8 @@ impl Writes {
         }
     }
 
-    /// The id that a put of `key` must exceed, to come after the puts whose outcome is unknown.
+    /// Returns the request id that a new put of `key` must exceed, so that it counts as later than
+    /// all puts whose outcome is unknown. Returns `None` if there has been no such put.
     pub(crate) fn doubted(&self, key: &Key) -> Option<RequestId> {
         let Doubted { session, timestamps } = &*lock(&self.doubted);
         Some(RequestId { client: (*session)?, sequence: timestamps.get(key).copied().unwrap_or(0) })

@@ -21,8 +21,9 @@ pub fn is_thorough() -> bool {
     is_whole() || std::env::var_os("THOROUGH").is_some()
 }
 
-/// The seeds of a test: `quick` or `thorough` many, or as many as `RUNS` says. They begin at
-/// `PROPTEST_RNG_SEED`, which the nightly run draws.
+/// Returns the random seeds that a test should try. Their number is `quick`, or `thorough` in a
+/// thorough run; the environment variable `RUNS` overrides both. The seeds count up from
+/// `PROPTEST_RNG_SEED` (default 0), which the nightly run sets at random.
 pub fn seeds(quick: u64, thorough: u64) -> impl Iterator<Item = u64> {
     let number = |name| std::env::var(name).ok()?.parse::<u64>().ok();
     let first = number("PROPTEST_RNG_SEED").unwrap_or(0);

@@ -28,8 +28,8 @@ pub fn parse<T: DeserializeOwned>(
     parse_with_extra::<T, ()>(file, text, None, check).map(|(read, _)| read)
 }
 
-/// Like [`parse`], but reads the table named `extra` apart from the rest. So a file can gain a
-/// table although its released type cannot gain a field.
+/// Like [`parse`], but parses the table named `extra` separately, as an `Extra`. This lets the file
+/// format get a new table, although `T` is a released type that cannot get a new field.
 pub fn parse_with_extra<T: DeserializeOwned, Extra: DeserializeOwned>(
     file: &Path,
     text: &str,
@@ -41,7 +41,8 @@ pub fn parse_with_extra<T: DeserializeOwned, Extra: DeserializeOwned>(
     Ok((read, extras.pop_first().map(|(_, extra)| extra)))
 }
 
-/// Like [`parse_with_extra`], for several tables. They are the fields of `Extras`.
+/// Like [`parse_with_extra`], but parses several tables separately. Each table in `names` becomes a
+/// field of `Extras`.
 pub(crate) fn parse_with_extras<T: DeserializeOwned, Extras: DeserializeOwned>(
     file: &Path,
     text: &str,
@@ -89,10 +90,12 @@ pub(crate) fn parse_with_extras<T: DeserializeOwned, Extras: DeserializeOwned>(
     Ok((read, deserialize(extras).map_err(unreadable)?))
 }
 
-/// The keys whose values are texts, even if they look like numbers.
+/// The keys whose values must stay strings, even if they look like numbers. `unquote_all` skips
+/// them.
 const TEXTS: &str = "data file hosts journal levels name node secrets title zone zones";
 
-/// If the table does not fit as it is, tries again without the quotes around numbers.
+/// Deserializes `table`. If that fails, converts quoted numbers such as `"3"` to numbers, and tries
+/// again.
 fn deserialize<T: DeserializeOwned>(mut table: Spanned<DeTable<'_>>) -> Result<T, toml::de::Error> {
     T::deserialize(Deserializer::from(table.clone())).or_else(|_| {
         table
@@ -118,7 +121,8 @@ fn unknown_key(key: &str) -> String {
     format!("key `{key}` is unknown in [cluster]: {}", names::help(key, CLUSTER_KEYS))
 }
 
-/// Rewrites the spellings of `[cluster]`. The rest of a file has paths and names, which must stay.
+/// Converts alternative spellings in the table `[cluster]`, such as capitals or `_` for `-`, to the
+/// standard ones. Other tables are not changed, because they contain paths and names.
 fn normalise_cluster(root: &mut DeTable<'_>) {
     let (mut cluster, rest): (DeTable<'_>, DeTable<'_>) =
         std::mem::take(root).into_iter().partition(|(key, _)| plain(key.get_ref()) == "cluster");

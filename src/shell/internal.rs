@@ -1,4 +1,4 @@
-//! For Dynamo's other crates. Nothing here is offered to users.
+//! Functions and types for Dynamo's other crates. They are not part of the public API.
 
 pub use crate::admin::catch_up::AskPages;
 pub use crate::node::examine::name_cluster;
@@ -30,7 +30,8 @@ use std::ops::Bound;
 use std::path::Path;
 use std::time::Duration;
 
-/// Makes the endpoint talk only to `cluster`. `None` means the first that answers.
+/// Makes the endpoint talk only to the cluster with the id `cluster`. With `None`, the endpoint
+/// keeps to the first cluster that answers.
 pub fn bind(endpoint: &mut Endpoint, cluster: Option<LayoutHash>) {
     endpoint.bind(cluster);
 }
@@ -39,17 +40,19 @@ pub fn cluster(endpoint: &Endpoint) -> Option<LayoutHash> {
     endpoint.cluster()
 }
 
-/// Whether another cluster was the last to answer at `address`.
+/// Whether the last answer from `address` came from a node of a different cluster.
 pub fn is_foreign(endpoint: &Endpoint, address: SocketAddr) -> bool {
     endpoint.is_foreign(address)
 }
 
-/// How the datagram that [`Endpoint::next`] has last returned may be sent.
+/// Returns whether the socket may send the last datagram from [`Endpoint::next`] in one batch with
+/// other datagrams.
 pub fn last_batching(endpoint: &Endpoint) -> Batching {
     endpoint.batching
 }
 
-/// How the datagram that [`crate::Shell::next_datagram`] has last returned may be sent.
+/// Returns whether the socket may send the last datagram from [`crate::Shell::next_datagram`] in
+/// one batch with other datagrams.
 pub fn last_batching_of_node(shell: &crate::Shell) -> Batching {
     shell.endpoint.batching
 }
@@ -65,13 +68,15 @@ pub fn queue_put(
     endpoint.queue_put(to, id, body, now)
 }
 
-/// The whole frames in a datagram, with or without a stamp.
+/// Decodes the frames of an unfragmented datagram. Skips the cluster id (stamp), if the datagram
+/// has one.
 pub fn frames(datagram: &[u8]) -> Result<Vec<Frame>, Refused> {
     let (format, _, piece) = Header::parse_any(datagram)?;
     codec::decode_all(format.split(piece)?.1)
 }
 
-/// Where a client finds each member. `status` answers `Digests::Layout`, and comes from `asked`.
+/// Returns the address at which a client can reach each member. `status` must be the answer to
+/// `Digests::Layout` from the node at `asked`.
 pub fn addresses(status: &Status, asked: SocketAddr) -> Vec<(NodeId, SocketAddr)> {
     let (moved, mut all) = (status.moved(asked), Vec::new());
     for member in status.members.iter().flat_map(|it| it.membership.members()) {
@@ -81,7 +86,8 @@ pub fn addresses(status: &Status, asked: SocketAddr) -> Vec<(NodeId, SocketAddr)
     all
 }
 
-/// Parses a TOML file, and reads the tables `names` apart from the rest, as the fields of `Extras`.
+/// Parses a TOML file. The tables in `names` become the fields of `Extras`, and the rest of the
+/// file becomes a `T`.
 pub fn parse_with_extras<T: DeserializeOwned, Extras: DeserializeOwned>(
     file: &Path,
     text: &str,
@@ -91,7 +97,8 @@ pub fn parse_with_extras<T: DeserializeOwned, Extras: DeserializeOwned>(
     crate::file::parse_with_extras(file, text, names, check)
 }
 
-/// Opens the log of a node. An object that `versioning` does not admit is damage.
+/// Opens the log of a node. Recovery treats an object as damaged if it is not valid under the
+/// versioning scheme `versioning`.
 pub fn open_log<F: Files>(
     files: F,
     answered: Option<(Generation, u64)>,
@@ -100,22 +107,25 @@ pub fn open_log<F: Files>(
     Log::open_as(files, answered, versioning)
 }
 
-/// The unreadable records that recovery has found; `None` if the name is unreadable too.
+/// Returns the names of the unreadable records that recovery has found. An entry is `None` if the
+/// record's name is unreadable too.
 pub fn damaged_records(log: &Log<impl Files>) -> &[Option<RecordKey>] {
     log.damaged_records()
 }
 
-/// The records that a repair must copy.
+/// Iterates over the readable records of a damaged log, which a repair copies to a new log.
 pub fn salvage(log: &Log<impl Files>) -> impl Iterator<Item = io::Result<(RecordKey, Record)>> {
     log.salvage()
 }
 
-/// Copies the bytes that [`Log::patch`] would destroy to `out`.
+/// Copies to `out` the damaged bytes that [`Log::patch`] would overwrite or remove.
 pub fn save_damaged(log: &Log<impl Files>, out: &mut impl io::Write) -> io::Result<()> {
     log.save_damaged(out)
 }
 
-/// The first name within `from`. May pass over names beyond a reader's horizon. Reads no file.
+/// Returns the first record name in the range that starts at `from`, using only the in-memory
+/// index. If `horizon_of` is given, may skip records that were created after the last call of
+/// `fix_horizon` for that node.
 pub fn first_name(
     log: &Log<impl Files>,
     from: Bound<&RecordKey>,
@@ -128,13 +138,15 @@ pub fn fix_horizon(log: &mut Log<impl Files>, reader: NodeId) {
     log.fix_horizon(reader);
 }
 
-/// Makes one inquiry about the ranges that differ in `survey`. The result counts in its next round.
-/// Returns false if this round has no more work, and `None` if a node has given no usable answer.
+/// Does one step of the key-by-key comparison of the ranges that differ in `survey`. The survey
+/// uses the result in its next polling round. Returns `Some(false)` if this round has no more work,
+/// and `None` if a node has given no usable answer.
 pub fn compare_keys(survey: &mut Survey, is_deep: bool, ask: &mut AskPages<'_>) -> Option<bool> {
     survey.compare_keys(is_deep, ask)
 }
 
-/// Whether the node is a former member that warns of a stale file.
+/// Whether the node is a former member that does not deliver its hints, because the addresses in
+/// its configuration file contradict the layout. The node logs a warning about that file.
 pub fn withholds_hints(shell: &crate::Shell) -> bool {
     shell.withholds_hints()
 }

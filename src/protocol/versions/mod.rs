@@ -275,7 +275,9 @@ impl Context {
         }
     }
 
-    /// Whether a stamp or a counter is in the upper half of its range. Dots escape to a new epoch.
+    /// Whether a timestamp or a vector clock's counter in this context exceeds half of `u64::MAX`.
+    /// This is always false for dotted version vectors: a writer whose counter runs out starts a
+    /// new epoch.
     pub(crate) fn is_near_overflow(&self) -> bool {
         let highest = match self {
             Context::Dotted(_) | Context::Stamp(None) => 0,

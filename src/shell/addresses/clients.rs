@@ -1,4 +1,5 @@
-//! Chooses the addresses that a node gives to its clients in place of those in the layouts.
+//! Chooses the members' addresses that a node gives to its clients, in the cases where the
+//! addresses in the layouts are wrong.
 
 use super::entry::Entry;
 use super::layouts::Layouts;
@@ -7,7 +8,8 @@ use dynamo_protocol::ids::NodeId;
 use std::net::SocketAddr;
 
 impl AddressBook {
-    /// The members that a client must not look for by the layouts, each with its address.
+    /// Returns the members whose addresses in the layouts a client must not use, each with the
+    /// address to use instead.
     pub(crate) fn moved(&self) -> Vec<(NodeId, SocketAddr)> {
         let are_ours = self.are_ours();
         let has_foreign_layout = are_ours != Layouts::BOTH;
@@ -28,15 +30,17 @@ impl AddressBook {
         moved
     }
 
-    /// In a copy, a layout has the addresses of the original. So every member needs another address,
-    /// even if that is [`NOWHERE`].
+    /// Returns a member's address without relying on the layouts. In a cluster that was restored on
+    /// other machines, the layouts still point to the original cluster. So every member needs a
+    /// replacement address, which is [`NOWHERE`] if none is known.
     fn without_layouts(&self, entry: &Entry) -> SocketAddr {
         let guess = entry.called.first().copied().or(entry.file());
         entry.heard.unwrap_or_else(|| self.if_free(guess))
     }
 
-    /// Other members have taken over all listed addresses of a silent member. A client would count
-    /// such a node twice.
+    /// Returns a replacement address for a member that this node has not heard from, if other nodes
+    /// now use all of that member's addresses in the layouts. Otherwise a client would reach one
+    /// node under two ids, and count it twice.
     fn instead_of_taken(&self, entry: &Entry) -> Option<SocketAddr> {
         let are_taken = entry.all_listed().iter().all(|at| self.is_taken(*at));
         are_taken.then(|| self.if_free(entry.file()))
@@ -46,14 +50,18 @@ impl AddressBook {
         address.filter(|at| !self.is_taken(*at)).unwrap_or(NOWHERE)
     }
 
-    /// Whether this node, or a member that it has heard, is at `address`.
+    /// Whether `address` is in use: it is this node's own address, or a member's messages come from
+    /// it.
     fn is_taken(&self, address: SocketAddr) -> bool {
         self.heard(self.me) == Some(address)
             || self.entries.values().any(|it| it.heard == Some(address))
     }
 }
 
-/// A member has moved without a commit, or the file says which of its two listed addresses is right.
+/// Returns `heard`, the address that a member's messages come from, if clients should use it
+/// instead of the layouts. That is so if no layout lists it, because the member has moved without a
+/// layout change. It is also so if the configuration file confirms it, which tells clients which of
+/// two listed addresses is right.
 fn instead_of_listed(entry: &Entry, heard: SocketAddr) -> Option<SocketAddr> {
     (!entry.lists(heard) || entry.file() == Some(heard)).then_some(heard)
 }

@@ -1,4 +1,4 @@
-//! One value for the present layout, and one for the next.
+//! A pair of values: one for the present layout, and one for the next layout of a change.
 
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::Membership;
@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Layouts<T> {
     pub(super) present: T,
-    /// For the layout that a change leads to.
+    /// The value for the layout that the change in progress leads to.
     pub(super) next: T,
 }
 

@@ -1,14 +1,16 @@
-//! Answers two questions: where to call a node, and from where to believe it. `docs/addresses.md` has
-//! the rules.
+//! The address book. It decides to which addresses this node sends a peer's messages (*calls* the
+//! peer), and from which addresses it accepts them. `docs/addresses.md` has the rules.
 //!
-//! A restored copy of a cluster has the layout of its original, which may still run. So a node calls
-//! the addresses of a layout only if that layout is *near*: it lists this node where it is, or a
-//! member where this node hears it. A node whose present layout is not near is *away*.
-//! `node/restate.rs` keeps the original's addresses out of every layout that is near to the copy.
+//! A cluster that was restored from backups on other machines (a *copy*) has the layout of the
+//! original cluster, which may still run. So a node sends to the addresses of a layout only if that
+//! layout is *near*: it lists this node at its real address, or some member at the address that
+//! this member's messages come from. A node whose present layout is not near is *away*. When the
+//! copy commits a change, `node/restate.rs` replaces the original's addresses, so that no near
+//! layout contains them.
 //!
 //! In a cluster without secrets, the source address is the only check of a sender. A non-member may
-//! send from any address, and the answer goes there. The core sends it the present layout, takes its
-//! hints, and ignores the rest.
+//! send from any address, and the answer goes there. The core sends it the present layout, takes
+//! its hints, and ignores the rest.
 
 mod calls;
 mod clients;
@@ -31,18 +33,21 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-/// Stands for an unknown address, in a layout or a status. All releases read it, and reach nobody.
+/// The placeholder `0.0.0.0:0` for an unknown address in a layout or a status. All releases can
+/// parse it, and a message to it reaches no node.
 pub(crate) const NOWHERE: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
 
 /// The maximum number of non-members whose last address is remembered.
 const MAX_STRANGERS: usize = 64;
 
-/// What the book makes of the sender of a message.
+/// How the address book classifies the sender of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Sender {
-    /// A member at one of its addresses, or with a later layout that lists it at this one.
+    /// A member that sends from one of its known addresses. Or a member whose message carries a
+    /// newer layout, which lists the address that it sends from.
     Member,
-    /// A node that is not known as a member at this address. Answers go there.
+    /// A node that is not known as a member at this address. Its message is passed to the core, and
+    /// answers go back to that address.
     Stranger,
     /// The message must not reach the core.
     Refused,
@@ -53,21 +58,25 @@ pub(crate) struct AddressBook {
     me: NodeId,
     own: Own,
     entries: BTreeMap<NodeId, Entry>,
-    /// Where the file puts nodes that are no founders. No layout may have told their ids yet.
+    /// The addresses under `[hosts]` in the configuration file, for nodes that joined after the
+    /// founding. They are stored by name, because this node may not yet know a layout with their
+    /// ids.
     hosts: BTreeMap<String, SocketAddr>,
     /// Non-members that sent a message, with their addresses, oldest first.
     strangers: VecDeque<(NodeId, SocketAddr)>,
-    /// Whether the present layout and the next one list this node where it is.
+    /// For the present layout and the next one, whether it lists this node at its real address.
     is_placed: Layouts<bool>,
-    /// Whether this node is a former member with hints. Nobody calls it, so it has to find the members.
+    /// Whether this node is a former member that still has hints to deliver. No member contacts it,
+    /// so it must contact the members itself.
     has_left_with_hints: bool,
-    /// The digest of the membership that the entries follow.
+    /// The hash of the membership from which `entries` was last updated.
     digest: Option<LayoutHash>,
     view: View,
 }
 
 impl AddressBook {
-    /// `address` is that of this node in its file.
+    /// Creates the address book of the node `me`. `address` is this node's own address in its
+    /// configuration file, and `founders` has that file's addresses of the founding members.
     pub(crate) fn new(
         me: NodeId,
         address: Option<SocketAddr>,
@@ -92,7 +101,8 @@ impl AddressBook {
         self.place_myself();
     }
 
-    /// Follows `membership`. Returns whether it has changed.
+    /// Updates the book with the members and addresses of `membership`. Returns false if the book
+    /// already had this membership.
     pub(crate) fn learn(&mut self, membership: &Membership) -> bool {
         if self.digest.replace(membership.digest()) == Some(membership.digest()) {
             return false;
@@ -106,10 +116,12 @@ impl AddressBook {
             entry.is_member = membership.has(*node);
             entry.listed = Listed::of(membership, *node);
             if entry.is_member && entry.listed == Listed::default() {
-                // The layout of a scenario has no addresses.
+                // The layout of a checker scenario has no addresses, so use the configured one.
                 entry.listed.present = entry.founder;
             }
-            // A former member hears from nobody unasked, so it must follow a move by the layout alone.
+            // If the layout has moved a node, forget the address that its messages came from,
+            // unless the layout lists it. Do not wait for a message from the new address: if this
+            // node is a former member, nobody sends to it first.
             let has_stayed = entry.is_member && before == entry.all_listed();
             entry.heard = entry.heard.filter(|at| has_stayed || entry.lists(*at));
             entry.given = entry.given.filter(|_| has_stayed);
@@ -138,12 +150,14 @@ impl AddressBook {
         self.hosts.insert(name.into(), address);
     }
 
-    /// The members of `membership` that are under `[hosts]`, with their addresses there.
+    /// Returns the members of `membership` that the configuration file lists under `[hosts]`, with
+    /// their addresses from that table.
     pub(crate) fn hosts_of(&self, membership: &Membership) -> Vec<(NodeId, SocketAddr)> {
         membership.members().filter_map(|it| Some((it.id, *self.hosts.get(&it.name)?))).collect()
     }
 
-    /// Records the address that an operator gives to a joiner of the change under way.
+    /// Records an address that an operator gives for a joining node, while the layout change is in
+    /// progress.
     pub(crate) fn give(&mut self, node: NodeId, address: SocketAddr) {
         let Some(entry) = self.entries.get_mut(&node) else { return };
         entry.given = Some(address);
@@ -151,7 +165,8 @@ impl AddressBook {
         self.choose_calls();
     }
 
-    /// Follows this node's plan.
+    /// Updates the book with the new addresses in `plan`, the steps that an operator has staged on
+    /// this node.
     pub(crate) fn stage(&mut self, plan: &[Step]) {
         for (id, entry) in &mut self.entries {
             let staged = plan.iter().rev().find_map(|step| match step {
@@ -181,8 +196,9 @@ impl AddressBook {
         self.choose_calls();
     }
 
-    /// Whether host names put the member elsewhere, and another member at `address`. Containers take
-    /// over each other's addresses.
+    /// Whether the member `entry` has lost `address` to another member: its own host name resolves
+    /// elsewhere, and another member's host name resolves to `address`. This happens when restarted
+    /// containers take over each other's addresses.
     fn has_lost(&self, entry: &Entry, address: SocketAddr) -> bool {
         entry.host.is_some_and(|host| host != address)
             && self.entries.values().any(|other| other.host == Some(address))
@@ -198,21 +214,25 @@ impl AddressBook {
         all
     }
 
-    /// A further address, to which only gossip goes.
+    /// Returns an extra address at which to look for `node`, if this node has not heard from it.
+    /// The address may be outdated, so only gossip is sent there.
     pub(crate) fn untried(&self, node: NodeId) -> Option<SocketAddr> {
         self.entries.get(&node)?.untried()
     }
 
-    /// The member's address in the plan, unless its messages go there already.
+    /// Returns the member's new address in the operator's staged plan, unless this node already
+    /// sends to that address.
     pub(crate) fn staged(&self, node: NodeId) -> Option<SocketAddr> {
         let entry = self.entries.get(&node)?;
         entry.staged.filter(|at| !entry.called.contains(at))
     }
 
-    /// Where to look for a founder that may have lost its disk, except at this node's addresses.
+    /// Returns the addresses at which to look for a founding member that may have lost its disk.
+    /// This node's own addresses are excluded.
     ///
-    /// A member that answers is not called at its first address. Its machine may still have that address.
-    /// It would then send from there, and this node would drop its messages.
+    /// The founder's address from the configuration file is omitted if the founder answers at
+    /// another address. Its machine may still have both. If it were contacted at the old address,
+    /// it would start to send from there, and this node would drop its messages.
     pub(crate) fn of_founder(&self, node: NodeId, is_silent: bool) -> BTreeSet<SocketAddr> {
         let Some(entry) = self.entries.get(&node) else { return BTreeSet::new() };
         let answers = entry.is_member && entry.heard.is_some() && !is_silent;
@@ -221,8 +241,8 @@ impl AddressBook {
         &all - &self.of(self.me)
     }
 
-    /// Decides whether a message that claims to be from `node` counts. If so, later messages for that
-    /// node may go to `address`.
+    /// Decides whether to accept a message that comes from `address` and claims to be from `node`.
+    /// If it is accepted, later messages for that node may be sent to `address`.
     pub(crate) fn admit(&mut self, node: NodeId, address: SocketAddr, says: &Message) -> Sender {
         let member = self.entries.get(&node).filter(|it| it.is_member);
         if member.is_some_and(|it| it.heard == Some(address)) {
@@ -249,7 +269,8 @@ impl AddressBook {
         let entry = self.entries.get(&node);
         let is_member = entry.is_some_and(|it| it.is_member);
         let is_listed = |news| Listed::of(news, node).has(address);
-        // A node that is outside does not know the members yet.
+        // A node that is not a member itself, such as a joiner, does not know the members'
+        // addresses yet. So it must accept messages about the layout from unknown addresses.
         let is_outside = !self.is_inside();
         let (sender, counts) = match says {
             Message::AnyLayout(AnyLayout::Gossip { .. }) if is_outside => (Sender::Stranger, true),
@@ -258,7 +279,8 @@ impl AddressBook {
                     || self.hosts_of(news).contains(&(node, address));
                 (Sender::Stranger, is_in_file || is_listed(news))
             }
-            // This node has missed the member's move.
+            // This node may have missed a change of the member's address. Accept the message if it
+            // carries a newer layout that lists the sender at this address.
             Message::AnyLayout(AnyLayout::News(news)) if is_member => {
                 (Sender::Member, self.view.is_before(&news.view()) && is_listed(news))
             }
@@ -267,7 +289,8 @@ impl AddressBook {
         if counts { sender } else { Sender::Refused }
     }
 
-    /// Whether `node` is a member, and the file, a layout or the plan has it at `address`.
+    /// Whether `node` is a member and `address` is one of its known addresses: from an earlier
+    /// message, the configuration file, a layout or an operator.
     pub(crate) fn knows(&self, node: NodeId, address: SocketAddr) -> bool {
         let Some(entry) = self.entries.get(&node).filter(|it| it.is_member) else { return false };
         [entry.heard, entry.given, entry.host, entry.staged, entry.untried()]
@@ -275,7 +298,9 @@ impl AddressBook {
             || (entry.lists(address) && !self.has_lost(entry, address))
     }
 
-    /// The members that this node calls at an address of its layout which `news` takes from them.
+    /// Returns the members that the membership `news` would move to a new address, while this node
+    /// still sends to them only at the addresses in its own layouts. The caller rejects `news` if
+    /// such a member still answers at its old address.
     pub(crate) fn displaced_by(&self, news: &Membership) -> Vec<NodeId> {
         let last = news.change().map_or(news.current(), |change| &change.layout);
         let mut displaced = Vec::new();
@@ -290,7 +315,8 @@ impl AddressBook {
         displaced
     }
 
-    /// Where the member was last heard.
+    /// Returns the address that the member's last message came from. For this node itself, returns
+    /// the address that its peers see.
     pub(crate) fn heard(&self, node: NodeId) -> Option<SocketAddr> {
         if node == self.me {
             return self.own.heard_by(self.entries.values().find_map(|it| it.heard));
@@ -317,8 +343,9 @@ impl AddressBook {
         self.places().into_iter().map(|(address, _)| address).collect()
     }
 
-    /// Returns the address and id of every current or initial member. The id is `None` if the address
-    /// may have changed hands: for a founder that has left, and for all while this node is not a member.
+    /// Returns the address and id of every current or initial member. The id is `None` if another
+    /// node may use the address by now. That applies to a founding member that has left, and to all
+    /// addresses while this node is not a member.
     pub(crate) fn places(&self) -> BTreeSet<(SocketAddr, Option<NodeId>)> {
         let mut places = BTreeSet::new();
         for (node, entry) in

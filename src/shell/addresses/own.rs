@@ -6,7 +6,8 @@ use std::net::{IpAddr, SocketAddr};
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Socket {
     pub(crate) bound: SocketAddr,
-    /// Whether this machine has the IP address. That matters if `bound` is a wildcard.
+    /// Tests whether an IP address belongs to this machine. If `bound` is a wildcard address, the
+    /// socket receives on all such addresses.
     pub(crate) is_local: fn(IpAddr) -> bool,
 }
 
@@ -28,8 +29,9 @@ impl Own {
         self.file == Some(address) || self.socket.is_some_and(receives)
     }
 
-    /// The address from which `peer` gets this node's messages, if this node can know it. A machine
-    /// may resolve its own name to a loopback address.
+    /// Returns this node's address as `peer` sees it, or `None` if this node cannot know it. A
+    /// machine may resolve its own name to a loopback address, which is wrong for a peer on another
+    /// machine.
     pub(super) fn heard_by(&self, peer: Option<SocketAddr>) -> Option<SocketAddr> {
         let address = match self.socket.map(|it| it.bound) {
             Some(bound) if is_real(&bound) => bound,

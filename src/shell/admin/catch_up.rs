@@ -1,17 +1,18 @@
-//! Confirms ranges whose hashes are never equal, because some put is always in flight.
+//! Shows key by key that the owners of a range are in sync, when the range is too busy for their
+//! hashes ever to be equal: some put is always in flight.
 //!
-//! The goal is that of the survey: each owner holds every write that any owner held when the survey
-//! began. A search finds the keys whose hashes differ. It descends the Merkle trees, or, for
-//! `--deep`, goes through the hashes of the stored objects. For each such key it reads the owners'
-//! versions once, and then waits until every owner's copy includes all of them.
+//! The goal is the same as in `survey.rs`: to show that each owner holds every write that any owner
+//! held when the survey began. A search finds the keys whose hashes differ. It descends the Merkle
+//! trees or, for `--deep`, goes through the hashes of the stored objects. For each such key it
+//! reads the owners' versions once, and then waits until every owner's copy includes all of them.
 //!
-//! **No missing write is overlooked.** Every reading is later than the survey's begin, and copies only
-//! grow. So an owner's reading includes its old writes, and each other owner was seen with an equal
-//! or a greater copy. The readings need not be simultaneous. A page of hashes omits only keys that its
-//! node lacked at the begin.
+//! **No missing write is overlooked.** Every copy is read after the survey began, and copies only
+//! gain writes. So the copy read from an owner includes that owner's old writes, and each other
+//! owner was seen with an equal or newer copy. The reads need not be simultaneous. A page of hashes
+//! omits only keys that its node did not have when the survey began.
 //!
-//! **It ends under load.** The search visits each subtree or old key once, and later puts do not
-//! change the versions that it waits for.
+//! **The check ends even under load.** The search visits each subtree or old key once, and later
+//! puts do not change the versions that it waits for.
 
 use crate::wire::inquiry::{Excerpt, Horizons, Inquiry};
 use crate::wire::scan::{MAX_OBJECTS, Page, Scan};
@@ -22,39 +23,43 @@ use dynamo_protocol::ring::{RangeId, Ring};
 use dynamo_protocol::versions::Object;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The search pauses while this many keys lag.
+/// The search for differing keys pauses while this many keys are waiting for an owner to catch up.
 pub(crate) const MAX_LAGGING: usize = 4096;
 
-/// Sends each node its request, and returns the answers that arrive.
+/// A callback that sends each node its request, and returns the answers that arrive.
 pub type AskPages<'a> = dyn FnMut(BTreeMap<NodeId, Scan>) -> BTreeMap<NodeId, Page> + 'a;
 
 pub(super) struct CatchUp {
     view: View,
     ring: Ring,
     horizons: Horizons,
-    /// The ranges that are not confirmed.
+    /// The ranges whose owners are not yet known to be in sync.
     ranges: BTreeSet<RangeId>,
-    /// The subtrees that the search has yet to visit.
+    /// The Merkle subtrees that the search for differing keys has not visited yet.
     subtrees: Vec<(RangeId, Path)>,
-    /// The key at which a deep search continues.
+    /// With `--deep`, the key at which the comparison of object hashes continues. `None` if that
+    /// comparison is finished, or if the search uses the Merkle trees.
     next: Option<Key>,
-    /// The keys to read in this round.
+    /// The differing keys whose versions must still be read from the owners in this polling round.
     due: Vec<AwaitedKey>,
-    /// The keys to read in the next round.
+    /// The keys for which some owner still lacks a version. They are read again in the next round.
     lagging: Vec<AwaitedKey>,
 }
 
 struct AwaitedKey {
     key: Key,
-    /// The first reading of each owner's copy; empty before that reading.
+    /// Each owner's copy as it was first read. These are the versions that all owners must reach.
+    /// Empty until the key has been read.
     first: Vec<Object>,
 }
 
 impl AwaitedKey {
-    /// Takes a reading of all owners' copies. Returns whether each includes the first readings.
+    /// Takes the owners' current `copies`, and returns whether each of them includes all versions
+    /// that were first read. The first call stores `copies` as these versions.
     fn has_caught_up(&mut self, copies: &[&Object]) -> bool {
-        // Reaping and truncated vector clocks make a copy forget versions, which would then be awaited
-        // forever. A later reading serves as well as the first.
+        // A copy can forget versions, when a tombstone is removed or a vector clock is truncated.
+        // The wait for them would never end, so start again from the current copies. That is just
+        // as valid, because they too were read after the survey began.
         let has_forgotten = copies.iter().zip(&self.first).any(|(copy, own)| !copy.includes(own));
         if self.first.is_empty() || has_forgotten {
             self.first = copies.iter().copied().cloned().collect();
@@ -78,7 +83,9 @@ impl CatchUp {
         }
     }
 
-    /// Removes the confirmed ranges from `differ`, and stops the work on all but the rest.
+    /// Ends a polling round. `differ` holds the ranges whose hashes still differ. Removes from it
+    /// the ranges whose keys have all caught up, and drops the pending work for ranges that are no
+    /// longer in it.
     pub(super) fn end_round(&mut self, differ: &mut Vec<RangeId>) {
         self.due.append(&mut self.lagging);
         let range_of = |awaited: &AwaitedKey| self.ring.range_of(&awaited.key);
@@ -90,8 +97,9 @@ impl CatchUp {
         self.due.retain(|awaited| self.ranges.contains(&range_of(awaited)));
     }
 
-    /// Makes one inquiry. Returns false if this round has no more work, and `None` if a node has
-    /// given no usable answer. No work is then lost or counted as done.
+    /// Does one step of the comparison, with one request to each owner. Returns `Some(false)` if
+    /// this polling round has no more work. Returns `None` if a node has given no usable answer;
+    /// the step's work then stays pending.
     pub(super) fn step(&mut self, ask: &mut AskPages<'_>) -> Option<bool> {
         if !self.due.is_empty() {
             self.read_versions(ask)?;
@@ -107,7 +115,8 @@ impl CatchUp {
         Some(true)
     }
 
-    /// Asks all owners of the open ranges, and returns the `content` of each answer.
+    /// Sends `inquiry` to all owners of the unconfirmed ranges, and extracts each answer with
+    /// `content`. Returns `None` unless all of them give a usable answer.
     fn inquire<T>(
         &mut self,
         ask: &mut AskPages<'_>,
@@ -196,7 +205,7 @@ impl CatchUp {
                 }
             }
         }
-        // Depth first, so that few subtrees wait.
+        // Put the children at the front. A depth-first search keeps the list of subtrees short.
         self.subtrees.splice(..0, children);
         Some(())
     }
@@ -212,8 +221,8 @@ fn differ<T: PartialEq>(mut all: impl Iterator<Item = T>) -> bool {
     all.next().is_some_and(|first| all.any(|other| other != first))
 }
 
-/// Removes the first items of `asked` that every node has answered, and returns them with their
-/// places. Returns `None` if there is no such item.
+/// Removes the first items of `asked`, as many as every node has answered. Returns each with its
+/// index in the nodes' answers, or `None` if some node has answered no item.
 fn take_answered<T, A>(
     asked: &mut Vec<T>,
     answers: &BTreeMap<NodeId, Vec<A>>,

@@ -1,5 +1,5 @@
-//! Full disks in a layout change. A full node fetches no data and takes no hints, so the change
-//! waits for it.
+//! Finds the members whose full disks would block a layout change. A node with a full disk fetches
+//! no data and accepts no hints, so the change would wait for it.
 
 use crate::wire::status::Status;
 use dynamo_protocol::ids::NodeId;
@@ -10,14 +10,16 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The status of each member that answers.
 pub type Statuses = BTreeMap<NodeId, Status>;
 
-/// Returns the full members that a change from `before` to `after` would wait for.
+/// Returns the members with a full disk that a change from the layout `before` to `after` would
+/// wait for, because they would have to receive data.
 pub fn full_in_plan(before: &Layout, after: &Layout, all: &Statuses) -> Vec<NodeId> {
     let is_resize = before.replication() != after.replication();
     let (old, new) = (Ring::new(before), Ring::new(after));
     let hints = |keeper: &NodeId| Some(&all.get(keeper)?.members.as_ref()?.hints);
     let keeps_hints =
         |keeper: &_, owner: &_| hints(keeper).is_some_and(|it| it.contains_key(owner));
-    // A leaving node hands off all its hints, some of them to every owner of the key.
+    // A leaving node hands off all its hints, and may send some of them to every owner of the key.
+    // So if it has hints, any owner may have to receive data.
     let leaver_has_hints = all.iter().any(|(node, its)| !after.has(*node) && its.hints > 0);
     let mut takers = BTreeSet::new();
     for position in old.starts().chain(new.starts()) {
@@ -34,8 +36,8 @@ pub fn full_in_plan(before: &Layout, after: &Layout, all: &Statuses) -> Vec<Node
     full(all).filter(|node| takers.contains(node) || all[node].refilling).collect()
 }
 
-/// Returns the full members that can hold up the change that is under way. That is each one
-/// that is not declared down, because any put can leave a hint for it.
+/// Returns the members with a full disk that can block the layout change in progress. That is every
+/// such member that the change waits for, because any put can leave a hint for it.
 pub fn full_in_change(known: &Membership, all: &Statuses) -> Vec<NodeId> {
     full(all).filter(|node| known.is_contested() || !known.down().contains(node)).collect()
 }

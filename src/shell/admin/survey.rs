@@ -2,8 +2,9 @@
 //!
 //! Under load some ranges differ at every moment, because puts are in flight. A survey therefore
 //! polls the nodes in several rounds. A range counts as equal once its owners report equal hashes
-//! in any one round. Each owner then holds every write that any owner held when the survey began.
-//! A busy range may differ in every round. Between the rounds, `catch_up.rs` shows the same key by key.
+//! in any one round. Each owner then holds every write that any owner held when the survey began. A
+//! busy range may differ in every round. For such a range, `catch_up.rs` compares the individual
+//! keys between the rounds, which gives the same guarantee.
 
 use super::catch_up::{AskPages, CatchUp};
 use crate::wire::cluster::Cluster;
@@ -27,8 +28,9 @@ pub type Round = Vec<(SocketAddr, Option<Status>)>;
 pub struct Survey {
     /// The nodes' answers in the most recent round of polling.
     pub nodes: Round,
-    /// The ranges that no round of polling has confirmed so far. The list starts again after a round
-    /// in which a node was unhealthy or missing, and with a new layout.
+    /// The ranges whose owners have not been found in sync in any polling round so far. The list is
+    /// computed afresh after a round in which a node was unhealthy or missing, and when the layout
+    /// changes.
     differ: Vec<RangeId>,
     catch_up: Option<CatchUp>,
 }
@@ -105,7 +107,8 @@ impl Survey {
         self.members().filter_map(|status| status.members.as_deref())
     }
 
-    /// For each cluster that has answered, the address of one member and the cluster's name.
+    /// Groups the nodes that have answered by their cluster id. Returns for each cluster the
+    /// address of one member, and the cluster's name.
     fn clusters(&self) -> BTreeMap<LayoutHash, (&str, String)> {
         let mut clusters = BTreeMap::new();
         for status in self.members() {

@@ -11,7 +11,8 @@
 //!   that the work finishes under any load. The bound is higher during a layout change, because no
 //!   copy is missing then.
 //!
-//! The time that a request needs to travel to its own replicas is no sign of load, and does not count.
+//! The network travel time between this node and a request's replicas is not a sign of load, so it
+//! does not count towards the target latency.
 //!
 //! Both mechanisms only refuse, delay or drop work, which the checked model allows at any time.
 //! `large.rs` also limits the bytes in progress.
@@ -45,7 +46,8 @@ const LATENCIES_A_PAUSE: u32 = 4;
 /// total must stay below 3 s, the export's default timeout.
 const MAX_PAUSE_IN_CHANGE: Duration = Duration::from_millis(200);
 
-/// Beside background work, the usual latency follows the mean over this many windows: about a minute.
+/// While background work runs, the baseline latency (`Admission::usual`) is a moving average over
+/// this many measurement windows, which is about a minute.
 const AGING_WINDOWS: u32 = 512;
 
 /// The node limits concurrent requests per group of keys, and this is the number of groups. A key's
@@ -74,7 +76,8 @@ struct Window {
     /// the target latency, because the latency of a request that timed out does not measure the
     /// load.
     latencies: Duration,
-    /// The sum of the latencies that distance explains.
+    /// The sum of the estimated network travel times of the requests answered in this window. This
+    /// part of the latency is caused by the distance to the replicas, not by load.
     travel: Duration,
     has_bulk: bool,
 }
@@ -87,7 +90,8 @@ pub(crate) struct Admission {
     of_group: Vec<u16>,
     pub(crate) large: LargeRequests,
     window: Window,
-    /// A moving average of the request latency that background work does not explain.
+    /// The baseline latency: a moving average of the request latency when background work does not
+    /// slow the requests down.
     usual: Option<Duration>,
     /// Whether the node answered at least `MIN_ANSWERS` requests in the last window.
     pub(crate) has_clients: bool,
@@ -153,16 +157,20 @@ impl Admission {
         Vec::from_iter(self.waiting.keys().copied()).into_iter().for_each(|id| _ = self.end(id));
     }
 
-    /// Whether a lower allowance could hardly shorten the queues: few requests are in progress, or the
-    /// allowance is at its lower end. A window with few answers raises it by one step.
+    /// Whether the node's queues are about as short as admission control can make them, so that
+    /// pings measure the network and not the load. That is so if few requests are in progress, or
+    /// if the limit on them (`allowance`) is near its minimum. The test allows a margin, because
+    /// each window with few answers raises that limit.
     pub(crate) fn is_calm(&self) -> bool {
         self.waiting.len() <= MIN_ALLOWANCE || self.allowance <= 4 * MIN_ALLOWANCE
     }
 
-    /// Records an answer. `distance` is the round trip to its farthest replica, without queues.
+    /// Records the `latency` of an answered request. `distance` is the round-trip time to the
+    /// request's farthest replica, without any time spent in queues.
     pub(crate) fn answered(&mut self, latency: Duration, distance: Duration) {
-        // A forwarded put needs two round trips. A request that takes four fifths of its timeout is
-        // slow at any distance.
+        // Add the travel time to the target latency. Allow two round trips, which a forwarded put
+        // needs. Cap the sum at 16 targets, which is four fifths of the request timeout: such a
+        // request is slow at any distance.
         let travel = (2 * distance).min(15 * self.target);
         let target = self.target + travel;
         self.window.travel += travel;
@@ -214,8 +222,9 @@ impl Admission {
         if !has_bulk {
             self.usual = Some((self.usual.unwrap_or(mean) * 7 + mean) / 8);
         } else if self.pause == bound || Some(mean) < self.usual {
-            // Routes and loads change during long work. A latency that the longest pause does not
-            // lower has another cause, and must not hold the work back for good.
+            // Let the baseline adapt slowly, because routes and loads change during long background
+            // work. If even the longest pause does not lower the latency, the work is not the
+            // cause, and must not be throttled for ever.
             self.usual =
                 Some((self.usual.unwrap_or_default() * (AGING_WINDOWS - 1) + mean) / AGING_WINDOWS);
         }

@@ -18,7 +18,8 @@ const MAGIC: [u8; 4] = *b"dlog";
 pub(super) const ENTRY_BYTES: usize = 6;
 /// A special content length, which means that the entry removes its record.
 pub(super) const REMOVED: u32 = u32::MAX;
-/// The start of padding. It looks like an entry that is too long for any batch, so [`entries`] stops.
+/// The bytes that begin the padding at the end of a batch. They look like the header of an entry
+/// that is too long for any batch, so [`entries`] stops there.
 const PADDING: [u8; ENTRY_BYTES] = [0, 0, 0, 0, 0, 0xff];
 
 /// Identifies a generation of the log. A new generation begins when a store continues after losing
@@ -110,12 +111,12 @@ pub(super) fn length_of(head: &[u8]) -> Option<usize> {
     (head.len() == HEAD_BYTES && head[..4] == MAGIC).then(|| HEAD_BYTES + u32_at(head, 4) as usize)
 }
 
-/// Returns the checksum that the header `head` states.
+/// Returns the checksum that is stored in the batch header `head`.
 pub(super) fn checksum_of(head: &[u8]) -> u32 {
     u32_at(head, 8)
 }
 
-/// Returns the commit that the header `head` states.
+/// Returns the commit that is stored in the batch header `head`. Does not verify the checksum.
 pub(super) fn commit_of(head: &[u8]) -> Commit {
     let [life, number, durable] = [12, 20, 28].map(|at| u64_at(head, at));
     Commit { life: Generation(life), number, durable }
@@ -133,7 +134,8 @@ pub(super) fn seal(batch: &mut [u8], commit: Commit, oldest: u64) {
     batch[8..12].copy_from_slice(&checksum.to_le_bytes());
 }
 
-/// Builds a batch of `entries`, padded to `length` bytes. They must fit, with [`HEAD_BYTES`].
+/// Builds a batch of `entries`, padded to `length` bytes. `length` must be at least [`HEAD_BYTES`]
+/// plus the length of `entries`.
 pub(super) fn padded(entries: &[u8], length: usize, commit: Commit, oldest: u64) -> Vec<u8> {
     let mut batch = [&[0; HEAD_BYTES], entries, &PADDING].concat();
     batch.resize(length, 0);
@@ -150,7 +152,8 @@ pub(super) fn is_padding(rest: &[u8]) -> bool {
 /// record.
 pub(super) type Entry<'a> = (usize, &'a [u8], Option<&'a [u8]>);
 
-/// Iterates over the entries of a batch, as far as their lengths fit into `all`.
+/// Iterates over the entries in `all`, the body of a batch. Stops at the first entry that would
+/// extend beyond the end.
 pub(super) fn entries(all: &[u8]) -> impl Iterator<Item = Entry<'_>> {
     let mut at = 0;
     std::iter::from_fn(move || {

@@ -36,8 +36,11 @@ pub trait Files {
     fn remove(&mut self, number: u64) -> Result<()>;
 }
 
-/// Like [`Files::read_what_is_readable`]. A page counts as unreadable only if it keeps failing while
-/// other pages can be read. If all pages fail, the device may be away, and the result is an error.
+/// Reads a file like [`Files::read_what_is_readable`], with zeros for unreadable pages. Also
+/// returns whether all pages could be read.
+///
+/// A page counts as unreadable only if it keeps failing while other pages can be read. If all pages
+/// fail, the device may only be disconnected, so the function returns an error instead.
 pub(super) fn read_file<F: Files + ?Sized>(
     files: &F,
     number: u64,

@@ -16,9 +16,11 @@ use std::ops::Range;
 pub(super) struct Gaps {
     pub(super) all: Vec<Gap>,
     pub(super) has_unreadable_page: bool,
-    /// The names of the unreadable records, if they can be decoded.
+    /// The names of the unreadable records. An entry is `None` if the name cannot be decoded
+    /// either.
     pub(super) records: Vec<Option<RecordKey>>,
-    /// Writes that remove these records, and the damaged bytes at the end of the log.
+    /// The writes that a repair in place must make: they rewrite batches without their unreadable
+    /// records, and zero any damaged bytes at the end of the log.
     pub(super) rewrites: Vec<Patch>,
 }
 

@@ -3,10 +3,11 @@
 //! A crash can damage only unsynced data, which is at the end of the last file. Recovery removes
 //! that data. This is safe, because no answer depended on it.
 //!
-//! Any other missing batch was once on disk, and is called a *gap*. So is an unreadable record
-//! (`records.rs`), even an outdated one, because its name may be wrong. The store then lacks writes
-//! that the node has acknowledged, and the node must handle that. Recovery keeps the undamaged batches
-//! after a gap, and the sound records of a damaged batch that was synced (`salvage.rs`).
+//! Any other missing batch was once on disk, and is called a *gap*. An unreadable record
+//! (`records.rs`) counts as a gap too. That holds even if a later write seems to replace the
+//! record, because its name may be damaged. A store with a gap lacks writes that the node has
+//! acknowledged, and the node must handle that. Recovery keeps the undamaged batches after a gap,
+//! and the intact records of a damaged batch that was synced (`salvage.rs`).
 //!
 //! Before the node appends to a log with a gap, it copies the log ([`Log::take_over`])
 //! or patches it ([`Log::patch`]). Otherwise the old gap could hide a new one.
@@ -52,19 +53,23 @@ impl<F: Files> Log<F> {
         if !opened.has_gap {
             return Ok(opened);
         }
-        // A wrong configuration must not condemn the objects. The core refuses to start with it.
+        // If the disk was written with another versioning scheme, the configuration is wrong and
+        // the objects are not damaged. So scan again without checking the scheme. The core will
+        // refuse to start with that configuration.
         if let Some(Record::Identity { versioning: stored, .. }) =
             opened.log.singles.get(&RecordKey::Identity)
             && versioning != Some(*stored)
         {
             versioning = None;
         }
-        // Damage counts only if a second scan finds it too. Free the first index before.
+        // Scan again, and believe only damage that this second scan finds, because a read error may
+        // be temporary. Free the first scan's index beforehand, to save memory.
         drop(opened.log.index);
         Log::scan(opened.log.files, answered, versioning)
     }
 
-    /// Changes no file of a log with a gap.
+    /// Reads all files of the log, and builds the index. Cuts off an unfinished last write, but
+    /// only if the log has no gap. A log with a gap stays unchanged, for a later repair.
     fn scan(
         files: F,
         answered: Option<(Generation, u64)>,
@@ -128,7 +133,8 @@ impl<F: Files> Log<F> {
             let Some(place) = log.index.get(&Name::of(name)) else { continue };
             match log.read(place) {
                 Ok(record) => _ = log.singles.insert(name.clone(), record),
-                // The same bytes were readable a moment ago.
+                // The scan has just read these bytes successfully, so the disk or the memory is
+                // unreliable. Fail instead of treating the record as lost.
                 Err(Failure::Unread(_)) => return Err(io::ErrorKind::InvalidData.into()),
                 Err(Failure::Io(error)) => return Err(error),
             }
@@ -171,16 +177,19 @@ impl<F: Files> Log<F> {
         at as u64
     }
 
-    /// Applies the readable entries of the batch at offset `begins` to the index, and notes the others.
+    /// Adds the readable entries of the batch at offset `begins` to the index. Records unreadable
+    /// entries in `gaps`, together with a rewrite of the batch that omits them.
     fn apply(&mut self, begins: usize, batch: &Batch<'_>, damage: Damage, survey: &mut Survey) {
         let (mut end, mut damaged) = (0, Vec::new());
         for (at, name, content) in batch::entries(batch.entries) {
-            // An empty name shows that the lengths have led into zeros.
+            // No record has an empty name. So a damaged length has led the scan into zeros, and the
+            // rest of the batch cannot be trusted.
             if damage == Damage::Unknown && name.is_empty() {
                 break;
             }
             end = at + ENTRY_BYTES + name.len() + content.map_or(0, <[u8]>::len);
-            // A removal with a damaged name would remove another record.
+            // Skip removals in a damaged batch. They have no checksum of their own, and a damaged
+            // name would remove the wrong record.
             if damage == Damage::Unknown && content.is_none() {
                 damaged.push(at..end);
                 continue;

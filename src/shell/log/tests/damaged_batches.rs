@@ -1,4 +1,5 @@
-//! Changes the bytes of a small log, and leaves all checksums as they are.
+//! Tests recovery from damaged batches. Each test corrupts bytes of a small log, without updating
+//! the checksums.
 
 use super::{Disk, GENERATION, Records, all};
 use crate::log::{Log, Opened};
@@ -11,8 +12,10 @@ fn name(number: u64) -> RecordKey {
     RecordKey::Session(ClientId(number))
 }
 
-/// Returns the bytes of a log, and its records. Each commit adds four records. In their middle, it
-/// removes one of the commit before, whose name differs from a neighbour's in one bit.
+/// Writes a log of three commits, and returns its bytes and its records. Each commit adds four
+/// records. Between them, each commit but the first removes a record of the previous commit. The
+/// removed name differs from another record's name in one bit, so a flipped bit could remove the
+/// wrong record.
 fn written() -> (Vec<u8>, Records) {
     let disk = Disk::default();
     let mut log = Log::open(disk.clone(), None).unwrap().log;
@@ -30,15 +33,16 @@ fn written() -> (Vec<u8>, Records) {
     (bytes, all(&log).unwrap())
 }
 
-/// Opens a log of these `bytes`, whose node has acknowledged the commits up to `answered`.
+/// Opens a log that consists of `bytes`. The node has acknowledged the commits up to the number
+/// `answered`.
 fn open(bytes: &[u8], answered: u64) -> (Opened<Disk>, Disk) {
     let disk = Disk::default();
     disk.0.borrow_mut().entry(1).or_default().written = bytes.to_vec();
     (Log::open(disk.clone(), Some((GENERATION, answered))).unwrap(), disk)
 }
 
-/// Returns the records that recovery keeps, and the names that it reports. Also checks that a repair in
-/// place keeps the same records.
+/// Recovers a damaged log from `bytes`. Returns the records that are kept, and the names of those
+/// that are reported as damaged. Also checks that a repair in place keeps the same records.
 fn recovered(bytes: &[u8]) -> (Records, Vec<Option<RecordKey>>) {
     let (opened, disk) = open(bytes, COMMITS);
     assert!(opened.has_gap && !opened.is_foreign);
@@ -76,7 +80,8 @@ fn greater_damage_within_a_record_costs_no_other_record() {
     let at = bytes.windows(spelled.len()).position(|it| it == spelled).unwrap();
     bytes[at + spelled.len()] ^= 0xff;
     records.remove(&name(4));
-    // The removal in that batch has no checksum, so recovery leaves it out.
+    // The damaged batch also removes record 1. A removal has no checksum of its own, so recovery
+    // ignores it, and that record comes back.
     records.insert(name(1), Record::Session(1));
     assert_eq!(recovered(&bytes), (records, vec![Some(name(4))]));
 }
