@@ -309,9 +309,10 @@ decisions! {
         // Museum bug E20: each node keeps its own layout, and the cluster stays split.
         "rival-layouts": "one-wins", RivalLayoutsStay = "both-stay";
 
-        // Correct: where tombstones are removed, a node with a new disk takes no copies until half of
-        // the members have confirmed its layout.
-        // Museum bug B13: one member is enough, although it may have been removed while it was down.
+        // Correct: if the cluster removes tombstones, a node with a new disk accepts no copies
+        // until half of the members have confirmed its layout.
+        // Museum bug B13: one member's confirmation is enough, although that member may have been
+        // removed while it was down, and still hold deleted values.
         "refill-source": "confirmed", RefillsFromAnyMember = "any-member";
 
         // Correct: if a replica has dropped a request because it had an older layout, the

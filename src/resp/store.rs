@@ -178,8 +178,8 @@ impl Store<'_> {
         self.start_timeout(writing.is_some());
         if writing.is_some() {
             // Check before the read whether the client has closed its sending half of the
-            // connection. If the gateway noticed that only after a slow read, it would have to probe
-            // the connection.
+            // connection. If the gateway noticed that only after a slow read, it would have to
+            // probe the connection.
             self.line.poll();
         }
         let may_write = writing.as_ref().is_none_or(|it| it.wait(self.deadline));

@@ -1,9 +1,9 @@
 //! Repairs a damaged log in place, for when the disk has no room for a copy of the log.
 //!
 //! Each lost commit is replaced by an empty batch with the same number, written over the damaged
-//! bytes. A batch with unreadable records is written again without them. No intact batch is moved or
-//! changed. After an interruption, the next start finds the rest of the gap. A power cut can tear a
-//! batch that is being rewritten, so the node first saves its bytes.
+//! bytes. A batch with unreadable records is written again without them. No intact batch is moved
+//! or changed. If the repair is interrupted, the next start finds the remaining damage. A power cut
+//! can tear a batch that is being rewritten, so the node first saves that batch's bytes.
 
 use super::batch::{self, Commit, HEAD_BYTES};
 use super::files::Files;

@@ -30,7 +30,8 @@ pub struct Opened<F> {
     pub log: Log<F>,
     /// The last commit that was found; `None` if the log is new.
     pub last: Option<Commit>,
-    /// Whether the log has lost a batch that was already synced to disk, or has an unreadable record.
+    /// Whether the log has lost a batch that was already synced to disk, or has an unreadable
+    /// record.
     pub has_gap: bool,
     /// Whether the log has records that this version of the program cannot decode.
     pub is_foreign: bool,
