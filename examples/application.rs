@@ -1,4 +1,5 @@
-//! A counter that loses an increment, and its mended form. The same functions run in the checker and over UDP.
+//! A counter that loses an increment, and a fixed version of it. The same functions run in the
+//! model checker and over UDP.
 //!
 //!     cargo run --release --example application -- check
 //!     cargo run --release --example application -- explore [ADDRESS]
@@ -34,12 +35,14 @@ fn check_counter() -> Result<Report, Box<dyn Error>> {
     Ok(report)
 }
 
-/// The mended counter stores the id of each increment. Siblings merge by union.
+/// Reads the fixed counter, which stores the id of each increment. If concurrent puts have left
+/// several values (siblings), it returns the union of their ids.
 fn ids(store: &mut dyn Store) -> Result<BTreeSet<String>, Failed> {
     Ok(store.get("ids")?.iter().flat_map(|sibling| sibling.split(' ')).map(String::from).collect())
 }
 
-/// An id counts once, so it is safe to repeat this after any failure.
+/// Increments the fixed counter by adding `id` to its set. The set holds each id only once, so it
+/// is safe to retry this function after any failure.
 fn add(store: &mut dyn Store, id: &str) -> Result<usize, Failed> {
     let mut all = ids(store)?;
     all.insert(id.into());
@@ -58,12 +61,13 @@ fn check_mended() -> Result<Report, Box<dyn Error>> {
 
 const CLIENTS: usize = 2;
 const INCREMENTS: usize = 200;
-/// A step that fails this often ends the run.
+/// The maximum number of attempts for one increment. If all of them fail, the run stops.
 const TRIES: usize = 20;
 
 type Step<'a> = &'a (dyn Fn(&mut dyn Store, &str) -> Result<usize, Failed> + Sync);
 
-/// Lets racing clients take `step` on real nodes, each time with a new id.
+/// Runs `CLIENTS` concurrent clients against real nodes. Each client performs `step` `INCREMENTS`
+/// times, with a new id for each increment.
 fn race(nodes: &[SocketAddr], step: Step) -> Result<(), String> {
     let work = |me: usize| {
         let mut client = connect(nodes)?;
@@ -82,7 +86,7 @@ fn race(nodes: &[SocketAddr], step: Step) -> Result<(), String> {
     })
 }
 
-/// The check was of strict quorums, so the real client asks for them too.
+/// Connects to real nodes. The client asks for strict quorums, because the model check used them.
 fn connect(nodes: &[SocketAddr]) -> Result<Client, String> {
     Ok(Client::connect(nodes).map_err(|error| error.to_string())?.with_quorum(Quorum::Strict))
 }

@@ -12,7 +12,8 @@ const CLUSTER: &str = r#"
     cluster = { nodes = 3, n = 3, r = 2, w = 2, quorum = "strict" }
     faults = { crashes = 1 }"#;
 
-/// The lines that a client has to show. A guest has none.
+/// The result of a client: the lines that it prints. Only the clerk prints lines, so a guest
+/// returns an empty list.
 type Lines = Result<Vec<String>, Failed>;
 
 const MISSING: &str = "(missing)";
@@ -35,7 +36,7 @@ fn book_list_first(store: &mut dyn Store, guest: &str, room: &str) -> Lines {
     Ok(Vec::new())
 }
 
-/// The mend: the list names the guest only after the put of the booking was acknowledged.
+/// The fix: the list names the guest only after the put of the booking was acknowledged.
 fn book_room_first(store: &mut dyn Store, guest: &str, room: &str) -> Lines {
     store.put(&format!("booking/{guest}"), room)?;
     add_to_list(store, guest)?;

@@ -49,7 +49,8 @@ fn sends_empty_pages(node: &mut Node<Disk>, input: Input) -> Effects {
     effects
 }
 
-/// The reports on the protocol and on the variant.
+/// Checks the invariant twice: on the real protocol, and on the faulty variant `sends_empty_pages`.
+/// Returns the two reports in that order.
 fn check() -> Result<[Report; 2], Box<dyn Error>> {
     let scenario = Scenario::parse(SCENARIO, "property.rs")?;
     let check = || Check::new(&scenario).always(INVARIANT, is_where_gets_ask);

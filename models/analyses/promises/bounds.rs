@@ -43,7 +43,8 @@ fn explored_within(most: u8) -> String {
     )
 }
 
-/// Describes the cases that searches and rules do not cover, for runs with at most `most` faults.
+/// Returns a phrase that lists the cases about which `dynamo promises` says nothing, because
+/// neither its searches nor its rules cover them. `most` is the maximum number of faults in a run.
 pub fn not_covered(most: u8) -> String {
     let more = ["faults", "two faults at once", "three faults at once"][usize::from(most.min(2))];
     let more = format!("{more}, except lost disks that an answer names");

@@ -144,7 +144,8 @@ impl ZoneAnswer {
         if others.is_empty() { first } else { format!("{first} The same goes for {others}.") }
     }
 
-    /// Returns the guarantee as a sentence, whether or not it holds.
+    /// Returns a sentence that states the guarantee. Unlike `sentence`, it returns the same text
+    /// whether or not the guarantee holds.
     pub fn claim(&self) -> String {
         self.about(None)
     }

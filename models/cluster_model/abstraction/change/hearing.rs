@@ -1,12 +1,16 @@
-//! Finds what gossip can do to a node. The protocol code decides that, and no list of cases does.
+//! Finds the ways in which gossip can change a node. It does so by running the protocol code, and
+//! has no hand-written list of cases.
 //!
-//! A node hears the entries of the board, and fires its gossip timers, in any order and with repetitions.
-//! Such a step is *quiet* if it only changes which peers have confirmed the stage or are behind, and sends
-//! only what the board already has. Every other step is *loud*.
+//! A node may receive any entry of the *board*, the set of all gossip sent so far (`board.rs`). It
+//! may also fire its gossip timers. It does both in any order, and with repetitions. Such a step is
+//! *quiet* if it sends only gossip that is already on the board, and changes at most two lists of
+//! the node: the peers that have confirmed the current stage of the layout change, and the peers
+//! that are behind. Every other step is *loud*.
 //!
-//! Quiet steps are not steps of the search. The search takes each loud step, from each node state that
-//! quiet steps reach. So a confirmation is postponed until a loud step needs it. That loses no run if the
-//! node's other steps ignore stored confirmations, which `premises/confirmations.rs` checks.
+//! The search does not take quiet steps separately. It takes each loud step, from each node state
+//! that quiet steps can reach. So a node receives a confirmation only when a loud step needs it.
+//! This loses no run if the node's other steps ignore stored confirmations, which
+//! `premises/confirmations.rs` checks.
 
 use crate::abstraction::caches::{Caches, cached};
 use crate::abstraction::{AbstractState, Abstraction};
@@ -23,58 +27,68 @@ use dynamo_protocol::internal::{forget_confirmations, forget_peers_behind};
 use dynamo_scenario::Kind;
 use smallvec::SmallVec;
 
-/// A loud step, and the interned node state in which it begins.
+/// A gossip step that the search must take, because it does more than record a peer's progress (a
+/// *loud* step). `host` is the interned number of the node state in which `action` happens.
 #[derive(Clone, Copy)]
 pub(super) struct Hearing {
     pub(super) host: u32,
     pub(super) action: PackedAction,
 }
 
-/// One thread's cache of gossip steps.
+/// One thread's caches for the results of gossip messages and gossip timers.
 #[derive(Default)]
 pub(in crate::abstraction) struct GossipSteps {
-    /// The node states that gossip has reached. The search visits few of them, so they are not interned
-    /// with its own. A *listener* is an index into this list.
+    /// The node states that gossip steps have produced. The search visits only a few of them, so
+    /// they are kept here and not interned with the search's node states. In this file, a
+    /// *listener* is an index into this list.
     listeners: Vec<Listener>,
     indexes: Cache<u32>,
     steps: Cache<Step>,
     gossip: Lists<Packet>,
-    /// For a board and a node, the deliveries that the board allows.
+    /// For each board (set of sent gossip) and node, the actions that deliver a message from that
+    /// board to that node.
     deliveries: Cache<List>,
     hearings: Cache<List>,
     hearing_lists: Lists<Hearing>,
-    /// A listener and a copy of its state. Most steps change nothing, so the next step reuses the copy.
+    /// An index into `listeners`, and a mutable copy of that node state. Most gossip steps leave
+    /// the node unchanged, so the next step can reuse the copy instead of cloning the state.
     spare: Option<(u32, Host)>,
 }
 
 struct Listener {
     host: Hashed<Host>,
-    /// A hash of the state without the parts that quiet steps may change.
+    /// A hash of the node state, without its records of which peers have confirmed the stage and
+    /// which are behind. These records are all that a *quiet* gossip step may change.
     rest: u128,
 }
 
-/// The result of one gossip message or gossip timer.
+/// The result of handling one gossip message or gossip timer: the node's new state (an index into
+/// `GossipSteps::listeners`), and what the node has sent.
 #[derive(Clone, Copy)]
 struct Step {
     listener: u32,
     gossip: List,
-    /// A hash of the other messages and of the replies to clients, if there are any.
+    /// A hash of the step's replies to clients and of its messages other than gossip. `None` if the
+    /// step has sent neither.
     others: Option<u64>,
 }
 
 struct LoudStep {
-    /// The index of the quiet steps before it, in [`QuietRuns::paths`].
+    /// An index into [`QuietRuns::paths`]. That path has the gossip steps that the node takes
+    /// before `action`.
     path: usize,
     action: PackedAction,
     result: Step,
-    /// The board after the step.
+    /// The interned number of the board (the set of all sent gossip) after the step.
     board: u32,
 }
 
-/// The listeners that quiet steps reach from one listener, nearest first, and all loud steps from them.
+/// The result of trying all gossip on one node state, breadth first. `listeners` has the node
+/// states that *quiet* steps reach, which are steps that only record a peer's progress. `loud` has
+/// all other gossip steps from these states.
 struct QuietRuns {
     listeners: Vec<u32>,
-    /// For each listener, the steps that lead to it.
+    /// For each entry of `listeners`, the gossip steps that lead to it from the first entry.
     paths: Vec<Vec<PackedAction>>,
     loud: Vec<LoudStep>,
 }
@@ -96,17 +110,20 @@ impl GossipSteps {
         &self.listeners[listener as usize].host
     }
 
-    /// Whether two listeners differ at most in what quiet steps may change.
+    /// Whether two node states are equal, apart from their records of which peers have confirmed
+    /// the stage and which are behind.
     fn are_alike(&self, one: u32, other: u32) -> bool {
         self.listeners[one as usize].rest == self.listeners[other as usize].rest
     }
 }
 
 impl Abstraction {
-    /// Returns the loud steps of `node`.
+    /// Returns the gossip steps that the search must take at `node`: those that do more than record
+    /// a peer's progress (the *loud* steps).
     ///
-    /// The caller tries each step after all silent merges, so the steps of the present node state usually
-    /// suffice. If a merge changes which steps are loud, the result has the steps after that merge too.
+    /// The caller tries each returned step after every possible background merge. So it is usually
+    /// enough to return the steps of the node's current state. If a merge changes which steps are
+    /// loud, the result also includes the steps of the merged state.
     pub(super) fn hearings_at(
         &self,
         caches: &mut Caches,
@@ -134,7 +151,9 @@ impl Abstraction {
         all
     }
 
-    /// Returns the loud steps of `host`, from an earlier placement if possible (`shared.rs`).
+    /// Returns the gossip steps that do more at `host` than record a peer's progress (the *loud*
+    /// steps). Finding them is slow, so this reuses the result from the search of another key
+    /// placement if there is one (`shared.rs`).
     fn hearings(&self, caches: &mut Caches, node: u8, host: u32, board: u32) -> Vec<Hearing> {
         let whole = &self.real.parts.hosts[host].host;
         if whole.up().is_none() {
@@ -165,11 +184,13 @@ impl Abstraction {
         hearings
     }
 
-    /// Tries all gossip at `host`, and returns each loud step after the quiet steps that it needs.
+    /// Tries all gossip at `host`, and returns one path for each *loud* step. A path consists of
+    /// *quiet* steps, which only record a peer's progress, and then one loud step, which does more.
     ///
-    /// Omits a step if a kept one sends the same messages, and quiet
-    /// steps lead from the kept result to its result. It is not enough that the results are alike: a
-    /// confirmation that survives a stage by mistake must stay in the search.
+    /// A loud step is omitted if a step that is already kept sends the same messages, and quiet
+    /// steps lead from the kept step's result to the omitted step's result. It is not enough that
+    /// the two results differ only in their confirmations. A bug could keep a confirmation from an
+    /// earlier stage, and the search must still reach that state.
     fn loud_paths(
         &self,
         caches: &mut Caches,
@@ -179,7 +200,9 @@ impl Abstraction {
     ) -> Vec<Vec<PackedAction>> {
         let whole = &self.real.parts.hosts[host].host;
         let has_requests = whole.up().is_some_and(|up| up.pending().next().is_some());
-        // A message ends the suspicion of its sender. That matters if a new view restarts a request.
+        // A node stops suspecting a peer when it receives a message from that peer. This matters if
+        // the message also brings a new view, which restarts the open requests. So in that case,
+        // equal gossip from different senders counts as different steps.
         let does_sender_matter = has_requests && self.most_faults() > 0;
         let sender = |step: &LoudStep| {
             let is_message = step.action.kind == Kind::Deliver;
@@ -190,7 +213,8 @@ impl Abstraction {
         for path in &runs.paths[1..] {
             self.note_quiet_path(caches, host, path);
         }
-        // Each kept step comes with the listeners that quiet steps reach from its result, once needed.
+        // Each entry has a kept step, and the node states that quiet steps reach from its result.
+        // These states are computed only when they are first needed.
         let mut kept: Vec<(LoudStep, Option<Vec<u32>>)> = Vec::new();
         for step in runs.loud {
             let after = step.result.listener;
@@ -242,7 +266,8 @@ impl Abstraction {
         runs
     }
 
-    /// Returns the delivery of each message that `listener` can hear, and each of its gossip timers.
+    /// Returns all gossip actions that are possible in the node state `listener`: the delivery of
+    /// each message that it may receive from `board`, and each of its gossip timers.
     fn gossip_actions(
         &self,
         caches: &mut Caches,
@@ -267,7 +292,7 @@ impl Abstraction {
         actions
     }
 
-    /// Returns the event of a delivery from the board, or of a gossip timer.
+    /// Converts a gossip action into the event that the node handles: a message or a timer.
     pub(in crate::abstraction) fn gossip_event(&self, action: PackedAction) -> Event {
         if action.kind == Kind::Deliver {
             return Event::Message(self.real.envelope(action.number).clone(), Ambient::default());
@@ -278,7 +303,8 @@ impl Abstraction {
         }
     }
 
-    /// Runs the protocol code for one gossip message or gossip timer.
+    /// Runs the protocol code for one gossip message or gossip timer on the node state `listener`,
+    /// and caches the result.
     fn gossip_step(&self, caches: &mut Caches, listener: u32, action: PackedAction) -> Step {
         let ask = |caches: &mut Caches| {
             let cache = &mut caches.abstraction.gossip;

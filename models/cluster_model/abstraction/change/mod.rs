@@ -1,20 +1,22 @@
-//! Extends the coarse form to layout changes, for safety properties.
+//! Extends the coarse form of the abstraction (`coarse/`) to layout changes, for safety properties.
 //!
-//! A change has too many runs because of the order of its gossip. These files remove that order:
+//! A layout change has too many runs to search, because its gossip can arrive in many orders. These
+//! files remove the order of gossip from the state:
 //!
 //! | file | in the real cluster | here |
 //! |---|---|---|
-//! | `board.rs` | a gossip message travels to one node | it joins a set, the *board*, from which any node may hear it at any time |
-//! | `hearing.rs` | a node stores each confirmation when it arrives | a node hears confirmations only right before a step that needs them |
+//! | `board.rs` | a gossip message travels to one node | the message is added to a set, the *board*, from which any node may receive it at any time |
+//! | `hearing.rs` | a node stores each peer's confirmation of a stage when it arrives | a node receives confirmations only right before a step that needs them |
 //! | `views.rs`, `repeats.rs` | a replica drops a request of another view, and the coordinator repeats it | the request stays in flight until the replica has that view |
 //!
-//! `shared.rs` lets the placements of one check share the work of `hearing.rs`.
+//! `shared.rs` caches the results of `hearing.rs` across the key placements of one check.
 //!
-//! An operator's command is a real step. So are each page of a refill, each handoff and the cleanup.
+//! An operator's command is still a separate step, as in the real model. So are each page of a
+//! refill, each handoff, and the cleanup after the change.
 //!
-//! A node can hear a lost message from the board, and can hear a message twice. That only adds runs,
-//! which is sound for safety. But it would hide a change that never ends, so this form does not judge
-//! convergence, availability or `no-false-failure`.
+//! With the board, a node can receive a message that was lost, and can receive a message twice.
+//! That only adds runs, which is sound for safety. But it would hide a change that never finishes,
+//! so this form does not check convergence, availability or `no-false-failure`.
 
 pub(super) mod board;
 pub(super) mod hearing;
@@ -31,16 +33,19 @@ use crate::subsets::bounded::Class;
 use dynamo_protocol::door::Timer;
 use dynamo_scenario::{FaultMode, Property, Scenario};
 
-/// Whether the coarse form can judge `property` in a scenario with `[membership]`.
+/// Whether the coarse form of the abstraction can check `property` in a scenario that changes the
+/// layout (one with `[membership]`).
 pub(super) fn can_judge(scenario: &Scenario, property: Property) -> bool {
-    // A request that waits for a command needs the order of gossip, and so does a lasting fault.
+    // The coarse form ignores the order of gossip. So it cannot model a request that waits for an
+    // operator's command, or a lasting fault: both depend on that order.
     Class::of(property) == Class::Safety
         && property != Property::NoFalseFailure
         && dynamo_scenario::internal::waits(scenario).is_empty()
         && !scenario.faults.has(FaultMode::Lasting)
 }
 
-/// Whether `event` is gossip, an operator's command or a step of the cleanup.
+/// Whether `event` is part of a layout change: a gossip message or timer, an operator's command, or
+/// the timer of the cleanup after the change.
 pub(super) fn is_of_a_change(event: &Event) -> bool {
     match event {
         Event::Message(envelope, _) => is_gossip(&envelope.message),
@@ -55,7 +60,8 @@ impl Abstraction {
         self.model().scenario().membership.is_some()
     }
 
-    /// Takes each possible command of an operator, and each step in which gossip changes a node.
+    /// Calls `meet` with the successors of `state` that advance a layout change. There is one for
+    /// each possible operator command, and one for each gossip step that `hearing.rs` finds.
     pub(super) fn layout_steps(
         &self,
         caches: &mut Caches,

@@ -1,9 +1,11 @@
-//! Decides whether a request that a replica drops for its view is sent again. The protocol code decides that.
+//! Decides whether a coordinator resends a request that a replica has dropped because their views
+//! of the layout differ. It finds the answer by running the protocol code.
 //!
-//! Usually the replica and the coordinator gossip, and the coordinator then repeats the request or restarts
-//! it in a new view. The request can then stay in flight (`views.rs`). But a replica that has withdrawn a
-//! change ignores the joiner, and a fallback may have handed its copy of the put off. Such a request is lost
-//! without a fault, and the search has that loss too.
+//! Usually the replica and the coordinator gossip, and the coordinator then repeats the request or
+//! restarts it in a new view. The model can then leave the request in flight (`views.rs`). But
+//! there are exceptions. A replica that has withdrawn a change ignores the joining node, and a
+//! fallback may already have handed off its copy of the put. Such a request is lost without any
+//! fault, so the search includes a step that loses it.
 
 use crate::abstraction::caches::{Caches, cached};
 use crate::abstraction::steps::{Meet, Packets};
@@ -17,7 +19,8 @@ use dynamo_protocol::door::Ambient;
 use dynamo_protocol::message::AnyLayout;
 use std::collections::{BTreeMap, VecDeque};
 
-/// A request counts as lost if the nodes have not served it within this many messages.
+/// The maximum number of messages that `is_served` delivers while it waits for a dropped request to
+/// be sent again. After that many, the request counts as lost.
 const MAX_MESSAGES: usize = 256;
 
 #[derive(Clone, Copy)]
@@ -27,8 +30,9 @@ enum Order {
 }
 
 impl Abstraction {
-    /// Takes a step that loses a request, for each of `waiting` that would not be sent again. The receivers
-    /// of `waiting` have other views.
+    /// Calls `meet` with one successor for each request in `waiting` that its sender would not
+    /// resend. In that successor, the request is lost without a fault. `waiting` has the requests
+    /// in flight that their receivers would drop, because they have another view of the layout.
     pub(in crate::abstraction) fn lose_unrepeated(
         &self,
         caches: &mut Caches,
@@ -38,7 +42,8 @@ impl Abstraction {
     ) {
         let host = |node: u8| state.real.hosts[usize::from(node)];
         for &packet in waiting {
-            // The coordinator keeps one list of all peers that are behind, so they are tried together.
+            // Simulate all dropped requests of this coordinator together. They can affect each
+            // other, because the coordinator keeps a single list of the peers that are behind.
             let mut dropped = Packets::from_slice(waiting);
             dropped.retain(|other| other.from() == packet.from());
             let receivers = Vec::from_iter(dropped.iter().map(|all| (all.number, host(all.to()))));
@@ -55,8 +60,11 @@ impl Abstraction {
         }
     }
 
-    /// Delivers the requests `dropped`, and then all that their sender and their receivers send each other.
-    /// Returns whether `packet` arrives in its view after all, or its sender has got another view.
+    /// Simulates the recovery from dropped requests. It delivers the requests `dropped`, and then
+    /// all messages that their sender and their receivers exchange, in the given `order`.
+    ///
+    /// Returns true if the request in `packet` then reaches its receiver in the right view. Also
+    /// returns true if the sender moves to another view, which restarts the request.
     fn is_served(
         &self,
         state: &AbstractState,
@@ -71,7 +79,8 @@ impl Abstraction {
         );
         let mut network =
             VecDeque::from_iter(dropped.iter().map(|all| self.real.envelope(all.number).clone()));
-        // The order of the packets depends on the threads of the search.
+        // Sort the messages, to make the result deterministic. Their order in `dropped` depends on
+        // the timing of the search's threads.
         network.make_contiguous().sort();
         for _ in 0..MAX_MESSAGES {
             let next = match order {
@@ -94,8 +103,11 @@ impl Abstraction {
         hosts[&request.from.0].up().is_some_and(|sender| sender.view() != request.view)
     }
 
-    /// Whether the sender of `packet` sends its request again, when it hears that the receiver was behind
-    /// and has caught up. The sender may change while that gossip travels, so [`Self::is_served`] is not enough.
+    /// Whether the sender of `packet` would resend its request after two gossip messages: one that
+    /// says that the receiver is behind, and one that says that it has caught up.
+    ///
+    /// [`Self::is_served`] does not answer this. It runs the whole exchange at once, but in a real
+    /// run the sender's state may change while the gossip is in flight.
     pub(super) fn would_repeat(&self, state: &AbstractState, packet: Packet) -> bool {
         let sent = self.real.envelope(packet.number);
         let mut sender = self.host(state, packet.from()).clone();

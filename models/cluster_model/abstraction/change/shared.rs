@@ -1,17 +1,24 @@
-//! Shares the loud steps of gossip between the placements of one check.
+//! Caches the effects of gossip across the key placements of one check. A *placement* is one choice
+//! of the key's owners, and each placement has its own search.
 //!
-//! Finding the loud steps of a node state (`hearing.rs`) takes most of a search, and the placements of a
-//! change differ only in the owners of the key. So a search records which steps were loud in each
-//! *situation*: a board, and a summary of a node state that omits keys and values. The search of a later
-//! placement replays the steps of a known situation on its own node state, and omits the others.
+//! Most of a search's time goes into finding the *loud* steps of a node state: the gossip steps
+//! that do more than record a peer's progress (`hearing.rs`). These hardly depend on the placement.
+//! So a search records which steps were loud in each *situation*. A situation consists of the
+//! gossip sent so far, and a summary of the node state that omits keys and values. If the search of
+//! a later placement meets a known situation, it runs only the recorded steps on its own node
+//! state.
 //!
-//! **The premise is that the situation decides which gossip is loud.** It is tested on the protocol code:
+//! **This assumes that the situation determines which gossip steps are loud.** Two rules test the
+//! assumption on the protocol code:
 //!
-//! - A situation is shared only if all node states that had it, in all earlier searches, agreed.
-//! - A later search still tries all gossip at one in [`SPOT_CHECK_ONE_IN`] node states, and compares.
+//! - A situation is reused only if all node states that had it, in all earlier searches, had the
+//!   same loud steps.
+//! - A later search still tries all gossip at one in [`SPOT_CHECK_ONE_IN`] node states, and
+//!   compares the result with the recorded one.
 //!
-//! No node is renamed, and a situation includes the node's id. Each placement still runs all its requests,
-//! refills and loud steps on the protocol code. So a mistake that reads the number of a node still shows.
+//! No node is renamed, and a situation includes the node's id. Each placement still runs all its
+//! requests, refills and loud steps on the protocol code. So the search still finds a bug that
+//! depends on a node's id.
 
 use crate::abstraction::Abstraction;
 use crate::properties::shown::objects;
@@ -25,14 +32,18 @@ use std::sync::{Arc, MutexGuard, PoisonError};
 
 const SPOT_CHECK_ONE_IN: u64 = 16;
 
-/// The loud steps of one situation. Each entry has some quiet steps, and then the loud one.
+/// The gossip steps that the search must take from one node state. Each entry is a path: zero or
+/// more *quiet* steps, which only record a peer's progress, and then one *loud* step, which does
+/// more.
 pub(super) type LoudPaths = Vec<Vec<Action>>;
 
-/// The loud steps of each situation that some searches have met.
+/// A cache of the gossip steps that earlier searches have found. Its key is the *situation*: a hash
+/// of the gossip sent so far, and of the parts of a node's state that gossip depends on.
 #[derive(Clone, Default)]
 #[non_exhaustive]
 pub struct KnownGossip {
-    /// The value is `None` if two node states with that situation had different loud steps.
+    /// The gossip steps for each situation hash. The value is `None` if two node states with the
+    /// same hash had different steps. Such an entry is never reused.
     situations: HashMap<u128, Option<Arc<LoudPaths>>>,
 }
 
@@ -44,12 +55,13 @@ impl KnownGossip {
         }
     }
 
-    /// Lets the search of `space` use what is known so far.
+    /// Gives a copy of this cache to `space`, so that its search can reuse the known gossip steps.
     pub fn lend_to(&self, space: &mut Abstraction) {
         space.known_gossip = self.clone();
     }
 
-    /// Adds what the search of `space` has found. Call this only after its premises have passed.
+    /// Adds the gossip steps that the search of `space` has found to this cache. Call this only
+    /// after `space.check_premises` has succeeded.
     pub fn learn_from(&mut self, space: &Abstraction) {
         for (situation, paths) in &space.found_gossip().situations {
             self.add(*situation, paths.clone());
@@ -58,7 +70,8 @@ impl KnownGossip {
 }
 
 impl Abstraction {
-    /// Returns a hash of `board`, and of the parts of `host` that gossip should depend on.
+    /// Returns the key under which the gossip steps of `host` are cached. It is a hash of `board`
+    /// (the gossip sent so far), and of the parts of `host` that gossip is assumed to depend on.
     pub(super) fn situation(&self, host: &Host, board: u32) -> u128 {
         let Some(node) = host.up() else { return 0 };
         let peers = || self.nodes().map(|peer| NodeId(peer.into()));
@@ -79,7 +92,9 @@ impl Abstraction {
         ))
     }
 
-    /// Returns the loud steps that earlier searches have found, unless `host` gets a spot check.
+    /// Returns the gossip steps that earlier searches have found for `situation`, if any. Returns
+    /// `None` for a sample of the node states, so that the caller computes their steps again and
+    /// `note_paths` can test the cache.
     pub(super) fn known_paths(&self, host: &Hashed<Host>, situation: u128) -> Option<&LoudPaths> {
         if host.short_hash().is_multiple_of(SPOT_CHECK_ONE_IN) {
             return None;
@@ -87,7 +102,8 @@ impl Abstraction {
         self.known_gossip.situations.get(&situation)?.as_deref()
     }
 
-    /// Records the loud steps that the protocol code has in `situation`, and compares them with the known ones.
+    /// Records the gossip steps `paths` that were just computed for `situation`. If an earlier
+    /// search found different steps for it, this sets a flag that makes `check_premises` fail.
     pub(super) fn note_paths(&self, situation: u128, paths: LoudPaths) {
         if let Some(Some(known)) = self.known_gossip.situations.get(&situation)
             && **known != paths

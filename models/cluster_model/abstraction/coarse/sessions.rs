@@ -1,10 +1,14 @@
-//! The coarse form has no records of client sessions, and each client stays in its first session.
+//! Removes the records of client sessions from the coarse form. Each client stays in its first
+//! session.
 //!
-//! A record keeps a node from taking a put twice, but here no put reaches a node twice. The number of a
-//! session is then only a name, with one exception: a node with a new disk refuses the sessions that have
-//! begun. Here that node takes every put, and any put may fail without an effect instead (`puts.rs`).
+//! A session record keeps a node from applying a put twice, but in the coarse form no put reaches a
+//! node twice. So the session number has only one effect left: a node that has lost its disk
+//! refuses sessions that began before the loss. In the coarse form, that node accepts every put. To
+//! cover the refusal, any put may fail without an effect (`puts.rs`).
 //!
-//! `premises/commutes.rs` checks that the records change no step in another way, and never the probe of a new client.
+//! `premises/commutes.rs` checks that the records affect no step in any other way. It also checks
+//! that they never affect the request of a new client, which the checker sends to test
+//! availability.
 
 use crate::abstraction::Abstraction;
 use crate::state::event::Event;
@@ -19,10 +23,12 @@ impl Abstraction {
         self.is_coarse() && records(host.disk()).next().is_some()
     }
 
-    /// Whether the records of `host` rightly keep it from the put in `event`.
+    /// Whether `host` correctly refuses the put in `event` because of its session records. The
+    /// check that session records change no step (`premises/commutes.rs`) skips such puts.
     pub(in crate::abstraction) fn declines_put(&self, host: &Host, event: &Event) -> bool {
         let Some(id) = event.request().filter(|_| self.is_coarse()) else { return false };
-        // The search has met this put in another run, or its client has in truth begun a new session.
+        // The node has already recorded this put or a later one of the session. Then the event
+        // comes from another run of the search, or a real client would be in a new session by now.
         let record = host.disk().get(&RecordKey::Session(id.client));
         if matches!(record, Some(Record::Session(last)) if id.sequence <= last) {
             return true;
@@ -39,7 +45,8 @@ impl Abstraction {
     }
 }
 
-/// Whether a node without records has at most that of the put in `event` after it.
+/// Whether the only client session recorded in `after`, if any, is that of the put in `event`.
+/// `after` is the result of `event` at a node that had no session records before.
 pub(in crate::abstraction) fn records_only_its_put(after: &Host, event: &Event) -> bool {
     after.disk().records().all(|it| match it {
         (&RecordKey::Session(client), &Record::Session(sequence)) => {

@@ -1,8 +1,10 @@
-//! Checks the premise of `change/hearing.rs`: the other steps of a node ignore its stored confirmations.
+//! Checks the assumption of `change/hearing.rs`: a node's steps other than gossip do not depend on
+//! which peers have confirmed the current stage of a layout change.
 //!
-//! The search postpones quiet gossip until a loud step needs it. A real node may hear that gossip first,
-//! and then take any other step. This check runs both orders on the protocol code. The step after the
-//! gossip must give the same state and messages as the step followed by a part of that gossip.
+//! The search postpones gossip that only records such a confirmation, until another gossip step
+//! needs it. A real node may receive that gossip first, and then take any other step. So this check
+//! runs both orders on the protocol code. The gossip followed by the step must give the same state
+//! and messages as the step followed by some prefix of that gossip.
 
 use crate::abstraction::Abstraction;
 use crate::abstraction::change::board::is_announced;
@@ -19,12 +21,12 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::internal::forget_peers_behind;
 use std::collections::BTreeSet;
 
-/// A node state, and what the steps that led to it have sent.
+/// The result of a sequence of events at one node: its state afterwards, and what it has sent.
 #[derive(Clone)]
 struct Course {
     host: Host,
     gossip: Vec<Hashed<Envelope>>,
-    /// The hashes of the replies to clients, and of the other messages that silent merges do not stand for.
+    /// The hashes of the replies to clients, and of all sent messages other than gossip and repair.
     others: BTreeSet<u64>,
 }
 
@@ -56,7 +58,9 @@ impl Abstraction {
         checked.map(drop)
     }
 
-    /// Checks that a beginning of `gossip` leads from `postponed` to the result `real`.
+    /// Checks that the search can reach the result `real`, in which the node received `gossip`
+    /// before another step. `postponed` is the result of that step alone, from the state `start`.
+    /// Applying some prefix of `gossip` to `postponed` must give the same result as `real`.
     fn is_reached(
         &self,
         start: &Host,
@@ -86,11 +90,12 @@ impl Abstraction {
         })
     }
 
-    /// Whether two node states are equal, apart from two lists that the search can fill again.
+    /// Whether two node states are equal, ignoring two lists that the search can rebuild later.
     ///
-    /// One list has the suspects, which the coarse form chooses before each step. The other has the peers
-    /// that are behind, but for which no request waits any more. Only a later request can use that list,
-    /// and the board then still has the old gossip of those peers.
+    /// The first list has the suspected peers, which the coarse form chooses again before each
+    /// step. The second has the peers that are known to have an older view, and for which no
+    /// request is waiting. Only a later request can use that list. The node can then receive the
+    /// old gossip of those peers again, because the search keeps all gossip (`change/board.rs`).
     fn is_same(&self, one: &Host, other: &Host) -> bool {
         let without_lists = |host: &Host| {
             let mut host = host.clone();
@@ -122,7 +127,8 @@ impl Abstraction {
     }
 }
 
-/// The search itself tries gossip after all quiet steps.
+/// Whether `event` is a gossip message or a gossip timer. This check skips such events, because the
+/// search itself already tries them after each sequence of postponed gossip.
 fn is_gossip_event(event: &Event) -> bool {
     match event {
         Event::Message(envelope, _) => is_gossip(&envelope.message),

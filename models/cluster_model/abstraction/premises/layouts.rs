@@ -1,7 +1,7 @@
-//! Checks that the search has reached each layout that a real run reaches.
+//! Checks that the search has reached each layout that one sample run of the real model reaches.
 //!
-//! A change that never begins loses no write. If a fault in `change/` stopped the change, every property
-//! would therefore hold, and no other premise would notice it.
+//! This guards against a vacuous result. If a bug in `change/` kept the layout change from
+//! happening, every property would hold, and no other check in `premises/` would notice.
 
 use crate::abstraction::Abstraction;
 use crate::abstraction::met::Met;
@@ -11,7 +11,8 @@ use dynamo_protocol::door::Timer;
 use dynamo_scenario::Kind;
 use std::collections::BTreeSet;
 
-/// The length of the real run. A join of a sixth node needs about 200 steps.
+/// The maximum number of steps in the sample run of the real model. The join of a sixth node needs
+/// about 200 steps.
 const STEPS: usize = 400;
 
 impl Abstraction {
@@ -24,7 +25,8 @@ impl Abstraction {
         for turn in 0..STEPS {
             let mut actions = self.model().actions(&state);
             actions.retain(advances_a_change);
-            // Messages arrive at once, and the other actions take turns.
+            // Deliver a message if one is in flight. Otherwise choose among the other actions
+            // round-robin.
             let delivery = actions.iter().find(|action| Kind::of(action) == Kind::Deliver);
             let Some(action) = delivery.or(actions.get(turn % actions.len().max(1))) else { break };
             state = self.model().step(&state, action);

@@ -1,7 +1,10 @@
-//! Checks that a final read which the search has left out would only merge.
+//! Checks that each get which the search has skipped, such as the checker's final read, would do no
+//! more than a background merge.
 //!
-//! The read begins at each idle node at which the search could have begun it. All other replicas then
-//! return one object of the pool, or no object, or stay silent. Its messages go on to premise 1.
+//! The check runs the get on each node state where the search skipped it, if that node has no open
+//! request. The other replicas then all return the same stored object, or all return nothing, or do
+//! not respond. The messages that the get sends are collected for the check that repair only merges
+//! (premise 1 in `mod.rs`).
 
 use super::Site;
 use super::stragglers::late_copies;
@@ -42,7 +45,9 @@ impl Abstraction {
             for event in &events {
                 take(&mut host, event)?;
             }
-            // Each timeout may turn to further nodes, and suspects the silent ones.
+            // Fire the request's timeout once for each node, because after each timeout the get may
+            // contact further nodes. A timeout also makes the node suspect the peers that have not
+            // responded, so fire the retry timers to end these suspicions.
             let timeouts = self.nodes().map(|_| Timer::Request(id)).chain([Timer::Straggler(id)]);
             let retries = self.nodes().map(|peer| Timer::Retry(NodeId(peer.into())));
             for timer in timeouts.chain(retries) {

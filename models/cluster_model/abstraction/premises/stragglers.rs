@@ -1,9 +1,13 @@
-//! Checks that an answered get does only read repair, however late it ends.
+//! Checks that a get which has answered its client does only read repair, however late it ends.
 //!
-//! The abstraction ends such a get at once, so its node is *ahead* of the real one. Here the real
-//! node follows the later steps of the node that is ahead, and ends the get after each. Each step
-//! must have the same effects at both, and they must end equal, apart from merges. Gets with the same id and the same effect on
-//! their own node are of one *sort*. One get of each sort is taken to each later state.
+//! The abstraction ends such a get immediately, while a real node keeps it open for late responses.
+//! So the abstract node is *ahead* of the real one. The check replays the later steps of the
+//! abstract node on the real node, and tries to end the get after each step. Each step must have
+//! the same effects at both nodes. After the get has ended, the nodes must be equal, apart from
+//! merges.
+//!
+//! To save time, gets with the same id and the same effect on their own node form a group, called a
+//! *sort*. Each later node state is tested with only one get of each sort.
 
 use super::commutes::request_of;
 use crate::abstraction::Abstraction;
@@ -25,7 +29,7 @@ use dynamo_protocol::store::Durability;
 use dynamo_protocol::versions::Object;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-/// The steps of each host.
+/// For each node state (by interned number), the steps that lead from it to other node states.
 type Graph = BTreeMap<u32, Vec<Step>>;
 
 struct Step {
@@ -34,7 +38,8 @@ struct Step {
     next: u32,
 }
 
-/// An answered get, and the pool from which its late copies come.
+/// A get that has answered its client, but still waits for late responses. `node` is its
+/// coordinator, and `pool` is the interned set of objects that these responses may carry.
 #[derive(Clone, Copy)]
 struct Get {
     id: RequestId,
@@ -64,7 +69,8 @@ impl Abstraction {
         }
         let graph = self.graph(threads, met)?;
         let follow = |mut gets: Vec<(Get, u32, u32)>| {
-            // The order must not depend on the numbers, which depend on the threads.
+            // Sort by hashes, to make the check deterministic. Interned numbers would not do that,
+            // because they depend on the timing of the search's threads.
             gets.sort_by_key(|(get, real, _)| (hosts[*real].hash, self.pools[get.pool].hash));
             let (mut seen, goes_on) = (HashSet::new(), threads.1);
             let later = self.later_hosts(met, gets.iter().map(|it| it.0.pool).collect());
@@ -76,7 +82,9 @@ impl Abstraction {
         threads.0.share(sorts.into_values().collect(), follow).into_iter().collect()
     }
 
-    /// The hosts that can come after one of `pools`. Pools only grow, so all others belong to other runs.
+    /// Returns the node states that can occur later in a run whose pool is one of `pools`. A pool
+    /// (the set of objects that owners may merge) only grows during a run. So these are the states
+    /// that the search has visited with one of `pools`, or with a superset of one.
     fn later_hosts(&self, met: &Met, pools: BTreeSet<u32>) -> HashSet<u32> {
         let mut hosts = HashSet::new();
         for (&later, in_pool) in &met.pools {
@@ -87,7 +95,8 @@ impl Abstraction {
         hosts
     }
 
-    /// Returns the steps that the search has taken, and the silent merges.
+    /// Builds the graph of all visited node states. Its edges are the steps that the search has
+    /// taken, and the possible background merges.
     fn graph(&self, threads: (Threads, GoesOn<'_>), met: &Met) -> Checked<Graph> {
         let mut pools: BTreeMap<_, Vec<u32>> = BTreeMap::new();
         for (pool, in_pool) in &met.pools {
@@ -140,7 +149,8 @@ impl Abstraction {
                 if !later.contains(next) || !self.can_follow(get.id, event) {
                     continue;
                 }
-                // A merge has no effects to compare.
+                // Skip a background merge that leads to no new node state. It sends nothing, so
+                // there are no effects to compare either.
                 if matches!(event, Event::Import(..)) && (*next == ahead || seen.contains(next)) {
                     continue;
                 }
@@ -167,8 +177,10 @@ impl Abstraction {
         Ok(())
     }
 
-    /// Whether `event` can come after the answer to `get`. The search may have met it earlier, at a
-    /// node that looks the same. No request begins after the final read.
+    /// Whether `event` can happen after the request `get` has answered its client. This filter is
+    /// needed because the search records events by node state, and may have seen the same state
+    /// earlier in a run. A client's earlier request cannot begin again, and no request begins after
+    /// the checker's final read.
     fn can_follow(&self, get: RequestId, event: &Event) -> bool {
         let client = client_of(get.client);
         let is_earlier =
@@ -179,7 +191,10 @@ impl Abstraction {
         }
     }
 
-    /// Ends the get by its timeout, and by each copy that all other replicas could return.
+    /// Checks that ending the get at the node state `real` does only read repair. The node must
+    /// send only repair messages, and must then equal the state `ahead`, apart from background
+    /// merges. The check ends the get by its timeout alone, and also after each possible late
+    /// response from the replicas.
     fn ends_with_repair(&self, Get { id, node, pool }: Get, real: &Host, ahead: u32) -> Checked {
         let merged = || self.closure(&mut self.caches.mine(), node, ahead, pool);
         let copies = late_copies(real, id, &self.pools[pool].all);
@@ -201,7 +216,8 @@ impl Abstraction {
     }
 }
 
-/// The copies that a replica may return to the get `id`: one of `known`, or nothing.
+/// Returns the responses that a replica may send to the get `id` at `host`: one for each object of
+/// the get's key in `known`, and one without an object.
 pub(super) fn late_copies<'a>(
     host: &Host,
     id: RequestId,
