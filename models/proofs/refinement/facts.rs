@@ -58,7 +58,8 @@ impl<'a> Step<'a> {
         written.map_or_else(|| (self.records)(name), |(_, record)| record.clone())
     }
 
-    /// The copy that the node keeps for `home`: its own replica, or a hint.
+    /// Returns the copy of `key` that the node stores for the owner `home`, before or after the
+    /// step. This is the node's own replica if `home` is the node itself, and a hint otherwise.
     pub(super) fn stored(&self, side: Side, home: NodeId, key: &Key) -> Option<Object> {
         let name = match key.clone() {
             key if home == self.node.id() => RecordKey::Object(key),
@@ -68,7 +69,8 @@ impl<'a> Step<'a> {
         Some(object)
     }
 
-    /// The nodes for which the step may read or write a copy of `key`.
+    /// Returns the nodes on whose behalf this step may read or write a copy of `key`. These are the
+    /// node itself (for its replica), and the nodes for which it may hold a hint.
     pub(super) fn homes(&self, path: &[Layouts], key: &Key) -> BTreeSet<NodeId> {
         let written = self.writes.iter().filter_map(|(name, _)| match name {
             RecordKey::Hint { home, .. } => Some(*home),
@@ -152,7 +154,8 @@ impl<'a> Step<'a> {
         self.memory[side as usize].requests.iter().find(|it| it.0 == id).map(|it| &it.1)
     }
 
-    /// Whether the input is another coordinator's acknowledgement of the put `id`.
+    /// Whether the step's input is the success answer to the put `id`, which this node had
+    /// forwarded to another coordinator. This node then only passes the answer on.
     pub(super) fn relays(&self, id: RequestId) -> bool {
         let Some((_, Message::AnyLayout(message))) = self.received() else { return false };
         matches!(message, AnyLayout::Forwarded { id: of, answer: Answer::Stored { .. } } if *of == id)

@@ -19,8 +19,11 @@ use dynamo_protocol::store::{Record, RecordKey};
 use dynamo_protocol::versions::{Actor, Context, Dot, Object, Written};
 use std::collections::BTreeSet;
 
-/// The facts that do not depend on the owners. Only these are followed once the layout has changed,
-/// or if it can change and a request has a weak level. Each put then counts as a sloppy put at a new fallback, which is enough for theorems 3a and 3b.
+/// The names of the model's facts about versions, which do not depend on who owns the key.
+///
+/// The check compares only these facts in two cases: after the layout has changed, and when the
+/// layout can change and a request has a consistency level below R or W. It then treats each put as
+/// a sloppy put at a new fallback. That is enough for theorems 3a and 3b of `docs/proofs.md`.
 const OF_VERSIONS: [&str; 4] = ["known", "last", "disk", "forwarding"];
 
 /// Checks that the abstract model allows what `step` does to `key`. The error says why it does not.
@@ -179,7 +182,9 @@ impl Follower<'_> {
             .try_for_each(|dot| self.state.take("new_actor", &[me, dot]))
     }
 
-    /// Notes that the node lacks the key, before the step creates it.
+    /// Applies the model's action `fix_horizon` for each new claim that the key is beyond a
+    /// horizon, which means that refill pages may omit the key. The action records that the node
+    /// lacks the key, so it must run before the actions that create the key.
     fn fix_horizons(&mut self) -> Followed {
         for claim in self.claims("horizon") {
             if !self.state.has(&claim) {

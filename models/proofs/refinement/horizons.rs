@@ -1,7 +1,10 @@
-//! The horizons of a donor: the keys that its pages may omit, because it has created them lately.
+//! Checks the *horizons* of a node that sends pages of its data to a refilling peer. A horizon is
+//! the moment of the first page. Later pages may omit the keys that the node created after that
+//! moment, so that the refill ends even while clients add keys.
 //!
-//! The check does not trust a node that calls a key new. That is a claim, which only the action
-//! `fix_horizon` makes true, in the step that creates the key.
+//! The check does not trust a node that says that a key is new. It treats this as a claim about the
+//! model's state. Only the model's action `fix_horizon`, in the step that creates the key, can make
+//! the claim true.
 
 use super::facts::Side;
 use super::{Deviation, Observed, Step};
@@ -12,20 +15,20 @@ use dynamo_protocol::node::{Layouts, Node};
 use dynamo_protocol::store::{Missing, Record, RecordKey, Store};
 use std::collections::BTreeSet;
 
-/// A horizon that a node keeps for `peer`.
+/// The horizon that a node keeps for the refill of `peer`, as it applies to one key.
 #[derive(Clone, Copy)]
 pub(super) struct Horizon {
     pub(super) peer: NodeId,
     pub(super) heading: Heading,
-    /// Whether the node has created the key after it.
+    /// Whether the node created the key after this horizon. Pages for `peer` may then omit the key.
     pub(super) is_new: bool,
 }
 
 /// The horizons before and after a step, for one key.
 pub(super) type Horizons = [Vec<Horizon>; 2];
 
-/// Like [`Step::check_from`], for a store with horizons. `is_beyond` says whether a node's store has
-/// created a record after the horizon of a peer.
+/// Like [`Step::check_from`], for a node whose store keeps horizons. `is_beyond(store, peer, name)`
+/// must say whether the store created the record `name` after its horizon for `peer`.
 pub fn check_with_horizons<S: Store>(
     step: &Step<'_>,
     layouts: Option<Layouts>,
@@ -44,7 +47,9 @@ pub fn check_with_horizons<S: Store>(
 }
 
 impl Step<'_> {
-    /// Drops the horizons that the node may no longer use. A key that it lacks needs no horizon.
+    /// Removes the horizons that are out of date, because the node's view, incarnation or refill
+    /// status has changed since it fixed them. Also clears `is_new` if the node does not store
+    /// `key`, because a page can omit a missing key without a horizon.
     pub(super) fn keep_valid(
         &self,
         horizons: &mut Vec<Horizon>,
@@ -63,7 +68,8 @@ impl Step<'_> {
     }
 }
 
-/// Finds the new keys of a running node by watching its writes.
+/// Tracks, for each horizon of a running node, the keys that the node has created since that
+/// horizon. It finds these keys by watching the node's disk writes.
 #[derive(Debug, Default)]
 pub(super) struct Creations(Vec<Watched>);
 
@@ -71,10 +77,11 @@ pub(super) struct Creations(Vec<Watched>);
 struct Watched {
     peer: NodeId,
     heading: Heading,
-    /// `None` if the horizon is older than the watcher, as in a journal whose beginning was removed.
-    /// Any key may be new then.
+    /// The keys that the node has created since the horizon. `None` if the node fixed the horizon
+    /// before the watching began, as in a journal whose beginning was removed. Any key may then be
+    /// new.
     keys: Option<BTreeSet<Key>>,
-    /// Whether the node has this horizon before and after the present step.
+    /// Whether the node has this horizon before the current step (index 0), and after it (index 1).
     is_kept: [bool; 2],
 }
 

@@ -1,20 +1,24 @@
-//! Checks that one step of a real node is a sequence of actions of `dynamo.ivy`.
+//! The refinement check: it checks that one step of a real node is a sequence of actions of the
+//! proved model `dynamo.ivy`.
 //!
-//! The check needs no other node and no history, so the model checker, the simulator and the audit
-//! of journals share it. For each key:
+//! The check needs no other node and no history. So the model checker, the simulator and the audit
+//! of journals can all use it. It works on one key at a time.
 //!
-//! 1. `facts.rs` translates the node's disk and memory before the step, and its input, into facts
-//!    of the model. The state after the step and the output become *claims*.
-//! 2. `follow.rs` takes actions of this node until the claims are true. Each guard is evaluated as
-//!    it is written in the model.
+//! First, `facts.rs` translates the node's input, and its disk and memory before the step, into
+//! facts of the model. It translates the node's output and its state after the step into *claims*:
+//! facts that the model still has to reach. Then `follow.rs` applies the model's actions for this
+//! node until all claims are true. It evaluates each action's guards exactly as the model writes
+//! them.
 //!
 //! If the layout can change, `change/` does the same for the three models of layout changes.
-//! `reaping.rs` does it for the removal of tombstones, and `sloppy.rs` counts sloppy quorums.
-//! `horizons.rs` lets a page of a refill omit a key only if the check has seen its creation after the
-//! first page. In a journal that begins later, any key may be new.
+//! `reaping.rs` does it for the removal of tombstones. `sloppy.rs` checks that a sloppy request has
+//! enough answers. `horizons.rs` lets a page of a refill omit a key only if the check saw that the
+//! key was created after the first page. If a journal begins after that first page, any key may be
+//! omitted.
 //!
-//! The checker applies `lose_disk` when the node starts again. That equals the earlier loss, from
-//! which the bounds of the theorems count, because a node takes no step while it is down.
+//! The check applies the model's action `lose_disk` only when the node starts again, although the
+//! theorems count a lost disk from the moment of the loss. This makes no difference, because a node
+//! takes no step while it is down.
 //!
 //! The model checker builds a [`Step`] itself. The simulator and the audit use a [`Watcher`].
 //!
@@ -91,11 +95,12 @@ pub enum Outside {
     Versioning,
     /// Writes are buffered, so a crash can lose acknowledged writes.
     Buffering,
-    /// The cluster garbage-collects tombstones. The theorems of `dynamo.ivy` exclude this. Votes and
-    /// removals are compared with `reaping.ivy`, and other steps as usual.
+    /// The cluster garbage-collects tombstones, which the theorems of `dynamo.ivy` do not cover.
+    /// The steps are still checked. Steps that vote on a tombstone or remove it are compared with
+    /// `reaping.ivy`, and all other steps with the usual models.
     Reaping,
-    /// Nodes join or leave. The theorems of `dynamo.ivy` exclude this. Such steps are still compared,
-    /// with the models of layout changes.
+    /// Nodes join or leave, which the theorems of `dynamo.ivy` do not cover. Such steps are still
+    /// checked: they are compared with the models of layout changes.
     LayoutChange,
     /// A node runs on a disk that was restored from a backup, and does not know that.
     UnnoticedBackup,
@@ -120,8 +125,8 @@ impl Outside {
         Outside::Expiry,
     ];
 
-    /// Whether the cluster's settings rule this feature in or out ([`Outside::of`]). The others
-    /// depend on what clients and operators do.
+    /// Whether the cluster's settings alone decide if this feature is in use (see [`Outside::of`]).
+    /// The use of the other features depends on what clients and operators do.
     pub const fn is_setting(self) -> bool {
         matches!(self, Outside::Versioning | Outside::Buffering | Outside::Reaping)
     }

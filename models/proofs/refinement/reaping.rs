@@ -1,7 +1,10 @@
-//! Compares votes on tombstones, and their removal, with `reaping.ivy`.
+//! Checks the steps that vote on a tombstone or remove it (reaping) against the proved model
+//! `reaping.ivy`.
 //!
-//! The model describes one tombstone, so it is followed for each hash that the step shows. A hash
-//! does not tell older from newer. So any other version counts as stale, which makes guards stricter.
+//! The model describes only one tombstone. So the check runs once for each tombstone that occurs in
+//! the step, identified by its hash. In the model, a copy is *stale* if it is older than the
+//! tombstone. A hash does not show which version is older, so the check treats every other version
+//! as stale. This can only make the model's guards stricter.
 
 use super::facts::Side;
 use super::state::{Domain, Fact, Followed, Meaning, State, Tables};
@@ -24,26 +27,29 @@ use std::sync::LazyLock;
 pub(super) static REAPING: LazyLock<Tables<Voters>> =
     LazyLock::new(|| Tables::new(&crate::REAPING, "overdue touched tainted"));
 
-/// The node that takes the step.
+/// The model's element for the node that takes the step.
 const ME: Element = 0;
-/// The only message of the universe.
+/// The model's element for the step's input. The check needs no other message.
 const INPUT: Element = 0;
 
-/// A step, and what [`Step`] does not say about the time before it.
+/// The input of the reaping check: a step, and the node's layouts and votes before that step, which
+/// [`Step`] does not contain.
 #[expect(missing_docs)]
 pub struct Reaping<'a> {
     pub step: &'a Step<'a>,
     pub layouts: Option<&'a Layouts>,
     pub votes: &'a BTreeMap<Key, Vote>,
-    /// The nodes for which this one may keep hints, beside a key's owners.
+    /// The nodes for which this node may hold hints. The check looks for such hints in addition to
+    /// the hints for the key's owners.
     pub homes: &'a BTreeSet<NodeId>,
 }
 
-/// This node, and all members.
+/// The nodes of the model: first the node that takes the step, then all other members.
 pub(super) struct Voters(Sort<NodeId>);
 
 impl Step<'_> {
-    /// The copy of `key` that the step removes although the node stays an owner.
+    /// Returns the copy of `key` that this step reaps, if any. A copy counts as reaped if reaping
+    /// is on, and the step removes the copy although the node remains an owner of the key.
     pub(super) fn reaped(&self, before: Option<&Layouts>, key: &Key) -> Option<Object> {
         let me = self.node.id();
         let owns = |ring: &Ring| ring.preference_list(key).contains_primary(me);
@@ -68,7 +74,9 @@ impl Reaping<'_> {
             }
             let reaped = reaped.map(|it| Hash::of_object(key, &it));
             let before = self.votes.get(key);
-            // Without a snapshot, the memory may be older than this step.
+            // If there is no snapshot of this key's vote from before the step, the vote in memory
+            // may come from an earlier step. Ignore it then, unless the reap timer has fired and a
+            // round is open.
             let after = Some(after)
                 .filter(|_| before.is_some() || self.is_timer() && after.asking.is_some());
             let kept = after
@@ -92,7 +100,7 @@ impl Reaping<'_> {
     }
 }
 
-/// The attempt to remove one tombstone.
+/// Follows the model for one tombstone, which is identified by its key and its hash.
 struct Attempt<'a> {
     of: &'a Reaping<'a>,
     key: &'a Key,
@@ -151,7 +159,9 @@ impl Attempt<'_> {
         if is_reaped { self.state.take("remove", &[ME]) } else { Ok(()) }
     }
 
-    /// The model assumes fixed members, and that the messages of a round expire before the next.
+    /// Checks two assumptions of the model. First, the messages of one voting round have expired
+    /// before the next round begins, so only the reap timer, with its full delay, may begin a
+    /// round. Second, the membership does not change while a round is open.
     fn check_delays(&self, [before, after]: [Option<Round>; 2], sent: &[&Message]) -> Followed {
         let (step, is_timer) = (self.of.step, self.of.is_timer());
         let hurries = |it: &Effect| matches!(it, Effect::SetTimer { timer: Timer::Reap, delay } if *delay != Delay::Reap);
@@ -187,7 +197,8 @@ impl Attempt<'_> {
         facts.into_iter().filter(|it| it.0).map(|it| it.1).chain(yes).collect()
     }
 
-    /// The fact is the same for the sender and the receiver.
+    /// Translates a reaping message from the node `from` into a fact of the model. The sender and
+    /// the receiver of a message get the same fact.
     fn message(&self, from: NodeId, message: &Message) -> Option<Fact> {
         let Message::SameLayout(message) = message else { return None };
         Some(match message {
@@ -210,7 +221,8 @@ impl Attempt<'_> {
         Hash::of_object(self.key, object) != self.hash
     }
 
-    /// Whether the input brings another version, and the node does not just drop it.
+    /// Whether the step's input contains a version of the key other than this tombstone, and the
+    /// node does not simply ignore that input.
     fn takes_another_version(&self) -> bool {
         let step = self.of.step;
         let is_brought = match step.input {
@@ -226,7 +238,9 @@ impl Attempt<'_> {
         is_brought && (!is_ignored || step.writes.iter().any(|(name, _)| self.is_copy(name)))
     }
 
-    /// Whether another version is on the disk or in an open get, or could be back after a crash.
+    /// Whether the node holds a version of the key other than this tombstone, on its disk or in an
+    /// open get. Also true if a write of the key is only buffered, because a crash could then bring
+    /// an older version back.
     fn holds_another_version(&self) -> bool {
         let step = self.of.step;
         let homes = &step.homes(&[], self.key) | self.of.homes;
@@ -255,7 +269,8 @@ fn hash_in(message: &Message, key: &Key) -> Option<Hash> {
     else {
         return None;
     };
-    // An extension has the form of a `Reap`, but names no key.
+    // Newer kinds of message (extensions) are encoded as a `Reap` that names no real key. Skip
+    // them.
     message.keys().next()?;
     tombstones.iter().find(|it| it.0 == *key).map(|it| it.1)
 }

@@ -1,7 +1,9 @@
-//! Applies the models' quorum sizes to sloppy requests, with each fallback in the place of its owner.
+//! Checks that a request with a sloppy quorum succeeds only after R or W replicas have answered.
+//! Each fallback counts in place of the owner that it stands in for.
 //!
-//! The guards do not demand this, because no theorem follows from it: two sloppy quorums need not
-//! intersect. But they do while no fallback answers, and users rely on that.
+//! The guards of the proved models do not require this, because no theorem follows from it: two
+//! sloppy quorums need not intersect. But they do intersect as long as no fallback answers, and
+//! users rely on that.
 
 use super::Step;
 use super::facts::Side;
@@ -16,19 +18,22 @@ use dynamo_protocol::node::{Layouts, OpenRequest};
 use dynamo_protocol::ring::Ring;
 use std::collections::BTreeSet;
 
-/// A view that the node has during the step.
+/// One of the views (sets of layouts) that the node passes through during the step.
 struct Stage<'a> {
     view: View,
-    /// `None` if the layout cannot change.
+    /// The node's membership in this view. `None` if the cluster's layout cannot change.
     membership: Option<&'a Membership>,
-    /// The present ring, and the one that data moves to.
+    /// The current ring, and the ring to which a layout change moves the data. They are equal if no
+    /// change is in progress.
     rings: [&'a Ring; 2],
-    /// The request, if it was open in this view before the step. Answers of other views are void.
+    /// The request, if it was already open in this view before the step. Otherwise `None`, because
+    /// answers that replicas gave in another view do not count.
     open: Option<&'a OpenRequest>,
 }
 
 impl Step<'_> {
-    /// Fails unless each successful answer has its quorums in some view of `path`.
+    /// Checks each sloppy request on `key` that this step answers with success. The request must
+    /// have enough answers from replicas in at least one of the views in `path`.
     pub(super) fn count_sloppy_quorums(&self, path: &[Layouts], key: &Key) -> Followed {
         for effect in &self.effects.0 {
             let (Effect::Reply { id, answer }
@@ -92,8 +97,10 @@ impl Step<'_> {
         for ring in stage.rings {
             let list = ring.preference_list(key);
             let has_vote = |owner: &&NodeId| voters.iter().any(|voter| votes_for(*voter, **owner));
-            // A next owner keeps its copy, so it may stand in for an old owner that gets no longer read.
-            // An open put keeps that vote if the operator takes the declaration back.
+            // Gets no longer read from an old owner that was declared down. So an owner in the next
+            // layout may vote in its place, because that owner keeps its copy after the change.
+            // This vote stays valid for an open put even if the operator declares the old owner up
+            // again.
             let is_skipped = |owner: &&NodeId| {
                 !has_vote(owner)
                     && stage.membership.is_some_and(|known| was_declared_down(known, **owner))
@@ -133,7 +140,8 @@ impl Step<'_> {
         self.demand(id, key, ring, (copies, ring.replication(self.settings).r))
     }
 
-    /// The node whose vote or copy for the request is this step's input.
+    /// Returns the sender of the step's input, if that input is a replica's answer to `request` in
+    /// the view of `stage`. The answer is the acknowledgement of a put, or a copy for a get.
     fn replier(&self, stage: &Stage<'_>, request: RequestId) -> Option<NodeId> {
         let Input::Peer { from, view, message: Message::AnyLayout(message), .. } = self.input
         else {
@@ -151,7 +159,7 @@ impl Step<'_> {
             Some(Count::Number(count)) => count,
             Some(Count::Quorum) => n / 2 + 1,
             Some(Count::All) => n,
-            // These two are strict.
+            // These two levels are always strict, so there is no sloppy quorum to count.
             Some(Count::LocalQuorum | Count::EachQuorum) => 1,
             None => need,
         };

@@ -5,12 +5,13 @@ use super::words::{role, rule};
 use crate::ivy::{Action, Arguments, Element, Model, SortId, Structure, SymbolId};
 use std::collections::BTreeMap;
 
-/// The error says why the model does not allow a step.
+/// The result of comparing a step with the model. The error says why the model forbids the step.
 pub(super) type Followed = Result<(), String>;
 
 pub(super) type Meaning<U> = fn(&U, Arguments) -> Element;
 
-/// A finite universe in which a model is evaluated for one step.
+/// The finite sets of elements, such as nodes and writes, over which a model is evaluated for one
+/// step.
 pub(super) trait Domain: Sized + 'static {
     /// Returns a function that counts the elements of the model's type `sort`.
     fn size_of(sort: &str) -> fn(&Self) -> Element;
@@ -51,11 +52,12 @@ impl<U: Domain> Tables<U> {
 pub(super) struct Fact {
     pub(super) value: Element,
     pub(super) arguments: Arguments,
-    /// The last field, because it is the slowest to compare.
+    /// The symbol's name. This field comes last, so that the derived `==` compares the cheaper
+    /// fields first.
     pub(super) name: &'static str,
 }
 
-/// Few steps give or claim more facts.
+/// The initial capacity of a list of facts. Few steps need more facts than this.
 pub(super) const USUAL_FACTS: usize = 32;
 
 impl Fact {
@@ -128,7 +130,8 @@ impl<U: Domain> State<U> {
         self.value(self.symbol(fact.name), fact.arguments) == fact.value
     }
 
-    /// Fails unless the actions so far have made `claim` true.
+    /// Checks that the actions that were applied so far have made `claim` true in the model's
+    /// state.
     pub(super) fn expect(&self, claim: &Fact) -> Followed {
         if self.has(claim) {
             return Ok(());
@@ -181,7 +184,8 @@ impl<U: Domain> State<U> {
         best
     }
 
-    /// Says that `guard` forbids `action` with these parameters, and why.
+    /// Builds the error message which says that `guard` forbids `action` with these parameters. It
+    /// includes the guard's rule in plain English, if there is one.
     fn refusal(&self, action: &Action, guard: &str, parameters: &[Element]) -> String {
         let named = action.parameters.iter().zip(parameters).map(|(parameter, &element)| {
             let sort = &self.tables.model.sorts[parameter.sort];

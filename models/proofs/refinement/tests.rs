@@ -20,7 +20,8 @@ fn read_by_guards(model: &Model) -> BTreeSet<(SymbolId, bool)> {
     guards.flat_map(|guard| model.reads(&guard.claim.formula.body)).collect()
 }
 
-/// The symbols without a fixed meaning that some guard needs to be false.
+/// Returns the names of the symbols that some guard requires to be false. It omits symbols with a
+/// fixed meaning, which no action can change.
 fn absent<U>(Tables { model, meanings, .. }: &Tables<U>) -> Vec<&'static str> {
     let absent = read_by_guards(model).into_iter().filter(|it| !it.1 && meanings[it.0].is_none());
     Vec::from_iter(BTreeSet::from_iter(absent.map(|it| model.symbols[it.0].name.as_str())))
@@ -44,7 +45,8 @@ fn guards_rely_on_the_absence_only_of_facts_that_the_node_knows_completely() {
         "stored",
     ];
     assert_eq!(absent(&DYNAMO), own);
-    // A coordinator knows whether its own get is strict.
+    // A guard may require `strict` to be false, because a coordinator knows whether its own get is
+    // strict.
     assert_eq!(absent(&CHANGES), ["at", "disk", "holds", "strict"]);
     assert_eq!(absent(&HANDOVER), ["at", "holds", "unfetched"]);
     assert_eq!(absent(&AGREEMENT), ["plan_of", "stage_of"]);

@@ -31,7 +31,7 @@ pub struct Watcher {
     recent: Vec<Key>,
     creations: Creations,
     votes: BTreeMap<Key, Vote>,
-    /// The nodes for which this one has stored a hint.
+    /// The nodes for which the watched node has ever stored a hint.
     homes: BTreeSet<NodeId>,
 }
 
@@ -63,7 +63,9 @@ impl Watcher {
     pub fn before(&mut self, node: &Node, input: &Input) {
         self.layouts = node.layouts();
         self.creations.before(node);
-        // A new view restarts all open requests, and gossip can repeat their messages.
+        // Some inputs can affect every open request: a new view restarts them all, and gossip can
+        // make the node send their messages again. The snapshot must then include all open
+        // requests.
         let may_touch_all = node.membership().is_some_and(|it| it.change().is_some())
             || matches!(input, Input::Operator(_))
             || matches!(
@@ -114,7 +116,8 @@ impl Watcher {
         let step = Step { settings, node, input, effects, memory, records, writes, buffered, keys };
         let Watcher { layouts, votes, homes, recent, .. } = &*self;
         let reaping = Reaping { step: &step, layouts: layouts.as_ref(), votes, homes };
-        // The models of changes describe weak levels too.
+        // A request with a consistency level below R or W is skipped only while the cluster has its
+        // first layout. The models of layout changes do describe such requests.
         let is_fixed = |_: &_| layouts.iter().chain(&node.layouts()).all(|it| it.is_founding);
         let verdict = if settings.reap
             && let Err(deviation) = reaping.check()

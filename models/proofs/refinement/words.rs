@@ -1,7 +1,10 @@
-//! Words for a violated guard. `guards.txt` has the rule of each `ACTION.GUARD`, or of a `GUARD` that
-//! means the same in several actions.
+//! Describes a violated guard of a proved model in plain English, for error messages.
+//!
+//! Each line of `guards.txt` gives the rule of one guard. The line starts with `ACTION.GUARD`, or
+//! only with `GUARD` if that guard means the same in several actions.
 
-/// The rule that a guard states, as a clause.
+/// Returns the rule that `guard` of `action` enforces, as an English clause that can follow
+/// "because".
 pub(super) fn rule(action: &str, guard: &str) -> Option<&'static str> {
     let find = |name: &str| {
         let mut lines = include_str!("guards.txt").lines();
@@ -10,7 +13,8 @@ pub(super) fn rule(action: &str, guard: &str) -> Option<&'static str> {
     find(&format!("{action}.{guard}")).or_else(|| find(guard))
 }
 
-/// The role of an action's parameter. The models use each letter in one way.
+/// Returns a readable name for a parameter of an action, such as `owner` for the node `h`. One
+/// table is enough, because all models use each letter with the same meaning.
 pub(super) fn role<'a>(parameter: &'a str, sort: &'a str) -> &'a str {
     match (parameter, sort) {
         ("h", "node") => "owner",

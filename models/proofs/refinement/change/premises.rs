@@ -1,7 +1,9 @@
-//! Checks what the models of changes take for granted about a single node.
+//! Checks the assumptions (premises) that the proved models of layout changes make about a single
+//! node. `docs/proofs.md` lists the numbered ones, such as P1 and P5.
 //!
-//! The translation reads the view, the owners and each request's quorum from the node's memory. Without
-//! these checks, a node could change one of them unnoticed.
+//! The refinement check reads the view, the key's owners and each request's quorum from the node's
+//! own memory. Without the checks in this file, a node could change one of them wrongly, and the
+//! refinement check would not notice.
 
 use crate::refinement::Step;
 use crate::refinement::facts::Side;
@@ -15,7 +17,8 @@ use dynamo_protocol::ring::Ring;
 use dynamo_protocol::store::{Missing, Record, RecordKey};
 
 impl Step<'_> {
-    /// Returns the first assumption that the step breaks.
+    /// Returns a description of the first assumption of the models that this step breaks, if any.
+    /// `path` lists the layouts that the node passes through during the step.
     pub(super) fn broken_premise(&self, path: &[Layouts], key: &Key) -> Option<&'static str> {
         let (before, after) = (path.first()?, path.last()?);
         let owners = |ring: &Ring| {
@@ -66,8 +69,11 @@ impl Step<'_> {
         self.record(Side::After, &flag.name(self.node.id())).is_some()
     }
 
-    /// Whether a restart would keep the node's view and its confirmation. An audit does not know all
-    /// records, so a missing one counts only if the step had to write it, or has removed it.
+    /// Whether the node's membership and its `Unconfirmed` flag are on disk after the step, so that
+    /// a restart would keep them.
+    ///
+    /// The audit of a journal does not know all disk records. A missing record therefore counts as
+    /// an error only if this step had to write the record, or has removed it.
     fn is_stored(&self, before: &Layouts, after: &Layouts) -> bool {
         let writes = |name: RecordKey| self.writes.iter().any(|(other, _)| *other == name);
         let moves = before.membership != after.membership || writes(RecordKey::Membership);
@@ -80,7 +86,9 @@ impl Step<'_> {
             && (!moves && !matches!(self.input, Input::Start(_)) || has_membership())
     }
 
-    /// The quorum that the request had before the step, or with which it arrives.
+    /// Returns the quorum that the request `id` should use. For a put or get that was already open
+    /// before the step, this is the quorum that it had then. For a new request, it is the quorum
+    /// that the client asked for, or else the cluster's default.
     pub(in crate::refinement) fn quorum_of(&self, id: RequestId) -> Quorum {
         let usual = self.settings.quorum;
         match self.open(Side::Before, id) {
@@ -101,9 +109,13 @@ impl Step<'_> {
         })
     }
 
-    /// Whether the input is one that the action `confirm` stands for: a member gossips the same
-    /// membership, or the node is told to guess. After reaping, the node waits for several members, and
-    /// the last one may be unconfirmed too.
+    /// Whether the step's input may confirm the layout of an unconfirmed node, as the model's
+    /// action `confirm` does. That is the case if a member gossips the same membership, or if an
+    /// operator tells the node to trust its layout.
+    ///
+    /// In a cluster that reaps tombstones, the node waits for several members, and the last of them
+    /// may be unconfirmed too. There, a member's `News` message with the same membership also
+    /// counts.
     pub(super) fn is_confirmation(&self, before: &Layouts) -> bool {
         let digest = match self.received() {
             Some((from, _)) if !before.membership.has(from) => None,
@@ -117,8 +129,11 @@ impl Step<'_> {
             || *self.input == Input::Operator(Command::confirm(self.node.id()))
     }
 
-    /// P5: whether the node learns that the new owners may have passed it over. The guard of `adopt`
-    /// covers a skipped stage.
+    /// Whether the node learns in this step that the new owners may not have fetched its copies.
+    /// Premise P5 of `docs/proofs.md` then requires the node to set its `Unfetched` flag.
+    ///
+    /// A node also learns this when it has skipped a stage of the change. This function omits that
+    /// case, because the guard of the model's action `adopt` checks it.
     pub(super) fn must_doubt(&self, path: &[Layouts]) -> bool {
         let ([before, .., after], me) = (path, self.node.id()) else { return false };
         let change = after.membership.change();
@@ -128,8 +143,9 @@ impl Step<'_> {
             || change.is_some() && before.is_unconfirmed && !after.is_unconfirmed
     }
 
-    /// Whether the node's doubt concerns only a change that it has not known before this step. It may
-    /// then first end the cleanup of the last change, in which nothing has passed it over.
+    /// Whether the node's doubt (see `must_doubt`) is only about a layout change that it first
+    /// hears of in this step. The node may then still finish the cleanup of the previous change in
+    /// the same step, because the new owners of that change did fetch its copies.
     pub(super) fn doubts_only_next_change(&self, before: &Layouts) -> bool {
         before.view.phase == Phase::Settled
             && !before.is_unconfirmed

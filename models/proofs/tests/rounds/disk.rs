@@ -1,4 +1,5 @@
-//! A disk in memory that has horizons, and that records what a step did.
+//! An in-memory disk for these tests. It records which copies each step has changed. It also
+//! supports *horizons*, which let a refill skip the records that were created after its first page.
 
 use dynamo_protocol::door::{Effects, Input, Timer};
 use dynamo_protocol::ids::{Key, NodeId};
@@ -12,7 +13,8 @@ use std::rc::Rc;
 #[derive(Clone)]
 pub(crate) struct Entry {
     record: Rc<Record>,
-    /// The number of the write that created the record.
+    /// The value of the disk's write counter when the record was first created. Overwriting the
+    /// record does not change it.
     created: u64,
 }
 
@@ -27,12 +29,13 @@ pub(crate) struct Disk {
     entries: BTreeMap<RecordKey, Entry>,
     writes: u64,
     horizons: BTreeMap<NodeId, u64>,
-    /// The entries that a crash puts back.
+    /// The old entry of each record whose latest write is only buffered. A crash restores these
+    /// entries. `None` means that the record did not exist.
     before_buffer: BTreeMap<RecordKey, Option<Entry>>,
     /// The replicas and hints that the last step wrote, as they were before it.
     pub(crate) before_step: BTreeMap<RecordKey, Option<Entry>>,
     is_in_rebuild: bool,
-    /// The records that the timer of the index rebuild has scanned.
+    /// The records that the node has scanned so far while it rebuilds its indexes.
     pub(crate) swept: RefCell<BTreeSet<RecordKey>>,
     pub(crate) is_full: bool,
 }
@@ -47,7 +50,8 @@ impl Disk {
         Disk { entries, writes: self.writes, ..Disk::default() }
     }
 
-    /// A real node keeps its Merkle trees in memory, and rebuilds them after a restart.
+    /// Removes the Merkle trees from the disk. This imitates a restart of a real node, which keeps
+    /// its trees only in memory and must rebuild them.
     pub(crate) fn without_trees(mut self) -> Disk {
         self.entries.retain(|name, _| !matches!(name, RecordKey::Tree { .. }));
         let identity = self.entries.get_mut(&RecordKey::Identity).expect("the node has run");

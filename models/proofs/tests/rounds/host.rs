@@ -1,6 +1,8 @@
-//! A node with its timers, and the rules for each of its steps.
+//! Runs one node with its timers, and checks each of its steps against the model `converges.ivy`.
 //!
-//! The guard of a repair says in which direction a fact changes. Its rule forbids the other direction.
+//! In the model, each repair action changes a fact in one direction only. For example, a refill
+//! only advances. The rules in this file check that no step changes such a fact in the other
+//! direction. Each rule is named after the model's guard.
 
 use crate::disk::{Disk, Entry};
 use crate::{Checked, Variant, require};
@@ -13,13 +15,14 @@ use dynamo_protocol::store::{Record, RecordKey, Store as _};
 use dynamo_protocol::versions::Incarnation;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Inputs on their way, each with its receiver.
+/// The inputs that are in flight, each with the node that will receive it.
 pub(crate) type Network = Vec<(NodeId, Input)>;
 
-/// The model's facts about one node, apart from its copies and timers.
+/// The state of one node as `converges.ivy` describes it, without the node's copies and timers.
 #[derive(Clone, Default, PartialEq)]
 pub(crate) struct Facts {
-    /// The donors that the refill still needs, each with the end of its last page.
+    /// The peers from which the node's refill still needs pages. Each has the last key that the
+    /// node has merged from that peer, if any.
     pub(crate) fetching: BTreeMap<NodeId, Option<Key>>,
     heard: BTreeSet<(NodeId, Incarnation)>,
     pub(crate) sweeping: bool,
@@ -34,7 +37,8 @@ pub(crate) struct Host {
     pub(crate) timers: BTreeSet<Timer>,
     pub(crate) facts: Facts,
     neighbours: BTreeSet<NodeId>,
-    /// The incarnation at the start, and that of the rollback check.
+    /// The two incarnations that the node may use until its next restart: the one that it started
+    /// with, and the one that it takes if its rollback check finds an old disk.
     drawn: [Option<Incarnation>; 2],
     has_found_backup: bool,
     variant: Variant,
@@ -61,7 +65,8 @@ impl Host {
         Ok(host)
     }
 
-    /// Takes one step. Returns whether it changed the model's state, apart from the timers.
+    /// Passes `input` to the node, and checks the rules for that step. Returns whether the step
+    /// changed anything that the model describes, other than timers.
     pub(crate) fn step(&mut self, input: &Input, network: &mut Network) -> Checked<bool> {
         if let Input::Timer(timer) = input {
             self.timers.remove(timer);
@@ -70,7 +75,9 @@ impl Host {
         (self.variant)(input, &mut effects);
         let facts = self.read_facts();
         let old = std::mem::replace(&mut self.facts, facts);
-        // Finding that the disk is a backup is a disturbance. Each start may cause one.
+        // A node that finds out that its disk is an old backup gets new repair work (the model
+        // calls this a disturbance). So skip the rules that forbid new work, but at most once after
+        // each start.
         let finds_backup = !self.has_found_backup && effects.contains(&Effect::Note(Note::OldDisk));
         if finds_backup {
             self.has_found_backup = true;
@@ -157,7 +164,9 @@ impl Host {
         if !self.node.is_refilling() {
             return Ok(());
         }
-        // A node forgets `heard` with the end of its refill, so no step may begin another.
+        // A node that is refilling now must have been refilling before the step. A new refill is
+        // forbidden, because the node forgets `heard` when a refill ends, and could then restart
+        // its refills forever.
         require("fetching", !old.fetching.is_empty() && !new.fetching.is_empty())?;
         if new.heard != old.heard {
             return require("unheard", new.heard.is_superset(&old.heard));
@@ -169,8 +178,10 @@ impl Host {
         Ok(())
     }
 
-    /// Setting a running timer postpones it. Only `end_wait` and `fetch_again` may do that, because
-    /// the faults bound their number. Otherwise a stream of inputs could keep a timer from firing.
+    /// Checks that the step does not set a timer that is already running, which would postpone it.
+    /// Otherwise a stream of inputs could keep the timer from ever firing. The model's actions
+    /// `end_wait` and `fetch_again` are exempt, because the number of faults limits how often they
+    /// happen.
     fn postpones_nothing(&self, old: &Facts, effects: &[Effect]) -> Checked {
         if old.verifying != self.facts.verifying || old.heard.len() < self.facts.heard.len() {
             return Ok(());
@@ -193,7 +204,9 @@ impl Host {
         Ok(())
     }
 
-    /// Returns whether the step changed a replica or a hint.
+    /// Checks that background repair only merges received copies into replicas, and only deletes
+    /// hints. Steps of client requests are exempt. Returns whether the step changed a replica or a
+    /// hint.
     fn only_merges(&self, input: &Input) -> Checked<bool> {
         let (disk, mut has_changed) = (self.node.store(), false);
         for (name, old) in &disk.before_step {
@@ -219,7 +232,9 @@ impl Host {
     }
 }
 
-/// Whether the input may create a write or a hint. The property `refines` checks those copies.
+/// Whether the input belongs to a client's request, and may therefore create a write or a hint.
+/// These tests do not check the copies that such an input writes, because the property `refines`
+/// does.
 pub(crate) fn is_of_request(input: &Input) -> bool {
     match input {
         Input::Client { .. } | Input::Timer(Timer::Request(_) | Timer::Straggler(_)) => true,

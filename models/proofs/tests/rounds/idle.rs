@@ -1,4 +1,6 @@
-//! Runs rounds on a cluster, and tests the guards of those that are idle.
+//! Runs rounds of background repair on a cluster. A *round* is one firing of a timer, with all the
+//! messages that it causes. A round is *idle* if it repairs nothing. For each idle round, this file
+//! checks the guards of `converges.ivy`, which say that the round had no work that it could do.
 
 use crate::host::{Host, Network};
 use crate::{Checked, Rng, require};
@@ -13,15 +15,16 @@ use std::rc::Rc;
 const MAX_STEPS_OF_ROUND: usize = 100_000;
 const MAX_ROUNDS: usize = 5_000;
 
-/// A clone shares the nodes that it does not change.
+/// All nodes of a test. Cloning is cheap, because a clone copies a node only when it changes it.
 #[derive(Clone)]
 pub(crate) struct Cluster {
     pub(crate) hosts: Vec<Rc<Host>>,
-    /// The record of each key, and its owners.
+    /// For each key of the test, the name of its disk record and its owners.
     pub(crate) keys: Rc<[(RecordKey, Vec<NodeId>)]>,
 }
 
-/// A timer of the model, with its node and the peer that it names, or else that node again.
+/// A timer that starts a round of repair. `pair` holds the timer's node, and the peer that the
+/// timer is for. If the timer has no peer, `pair` holds its node twice.
 #[derive(Clone, Copy)]
 pub(crate) struct Round {
     timer: Timer,
@@ -71,8 +74,9 @@ impl Cluster {
         Err("less_work")
     }
 
-    /// Delivers the messages of a round in a random order, with some of `strays` between them.
-    /// Returns whether the round was idle.
+    /// Fires the round's timer, and delivers all resulting messages in a random order. Between
+    /// them, it sometimes delivers one of `strays`, which are inputs from outside the round.
+    /// Returns whether the round was idle, which means that it repaired nothing.
     fn run(&mut self, round: Round, strays: &Network, rng: &mut Rng) -> Checked<bool> {
         let mut network = vec![(round.pair[0], Input::Timer(round.timer))];
         let (mut has_repaired, mut has_descended) = (false, false);
@@ -114,7 +118,9 @@ impl Cluster {
                     return Ok(());
                 }
                 require("anti_entropy", self.agree(pair))?;
-                // The property `converges` demands this too. The model has no trees.
+                // Two nodes with equal copies must also have equal Merkle trees, so neither may ask
+                // for a subtree. The Ivy model has no trees, but the checker's property `converges`
+                // requires this too.
                 require("equal_trees", !has_descended)
             }
         }
@@ -127,7 +133,8 @@ impl Cluster {
         shared.all(|(name, _)| mine.object(name) == theirs.object(name))
     }
 
-    /// The conclusion of theorem 10b.
+    /// Whether the cluster has converged, as theorem 10b of `docs/proofs.md` promises: all owners
+    /// of a key have the same copy, and no node has hints or unfinished recovery work.
     pub(crate) fn has_converged(&self) -> bool {
         self.hosts.iter().map(|host| &host.node).all(|node| {
             !(node.hints() > 0 || node.is_refilling() || node.is_sweeping() || node.is_verifying())

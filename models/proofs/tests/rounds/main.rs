@@ -1,6 +1,10 @@
-//! Tests that the core follows `converges.ivy`, on random clusters in memory with the real sizes of
-//! pages, batches and Merkle trees. A failure names the guard, invariant or theorem that is false.
-//! Two rules have no counterpart in the model: `rounds_end` and `equal_trees`.
+//! Tests that the protocol core behaves as `converges.ivy`, the proved model of convergence,
+//! assumes. The tests run random clusters in memory, with the real sizes of pages, batches and
+//! Merkle trees.
+//!
+//! Each assertion is a named *rule*. A failure reports that name, which is the name of a guard, an
+//! invariant or a theorem of the model. Only the rules `rounds_end` and `equal_trees` are not in
+//! the model.
 
 mod disk;
 mod host;
@@ -23,14 +27,15 @@ const LOADS: &[Load] = &[(5, 10), (40, 10), (20, 140_000), (300, 10), (300, 8_00
 const FEW_KEYS: &[Load] = &[(5, 10), (40, 10)];
 const SEVERAL_PAGES: &[Load] = &[(200, 20_000)];
 
-/// The error is the name of a rule.
+/// The result of checking rules. The error is the name of the rule that was broken.
 type Checked<T = ()> = Result<T, &'static str>;
 
-/// Changes the effects of a step.
+/// A function that alters the effects of each step. Tests use it to inject a bug into the core.
 type Variant = fn(&Input, &mut Vec<Effect>);
 
 thread_local! {
-    /// If a test asks for them, the rules that were not evaluated yet.
+    /// The names of the rules that `require` has not evaluated yet. One test fills this set, to
+    /// check that every guard of the model has a rule. In other tests it is empty.
     static UNUSED: RefCell<BTreeSet<&'static str>> = const { RefCell::new(BTreeSet::new()) };
 }
 
@@ -39,7 +44,7 @@ fn require(rule: &'static str, holds: bool) -> Checked {
     if holds { Ok(()) } else { Err(rule) }
 }
 
-/// The code under test.
+/// The protocol core under test: its settings, and any bugs that a test injects.
 #[derive(Clone, Copy)]
 struct Core {
     versioning: Versioning,
@@ -60,7 +65,7 @@ impl Core {
     }
 }
 
-/// Plans that do not depend on `PROPTEST_RNG_SEED`.
+/// Returns 300 random test plans. They are the same in every run, whatever `PROPTEST_RNG_SEED` is.
 fn fixed_plans(loads: &'static [Load]) -> impl Iterator<Item = Plan> {
     let mut runner = TestRunner::deterministic();
     (0..300).map(move |_| plans(loads).new_tree(&mut runner).unwrap().current())
@@ -81,7 +86,8 @@ fn each_guard_has_a_rule_that_is_evaluated() {
     let source = dynamo_proofs::source("converges").unwrap();
     let guards = ["require [", "assume ["].into_iter().flat_map(|word| source.split(word).skip(1));
     let mut names = BTreeSet::from_iter(guards.map(|rest| rest.split_once(']').unwrap().0));
-    // These premises select a part of a run, and demand nothing of the code.
+    // These three guards need no rule. They only select the part of a run that a theorem is about,
+    // and require nothing of the code.
     for premise in ["calm", "repaired", "idle"] {
         assert!(names.remove(premise), "{premise}");
     }
@@ -95,7 +101,8 @@ fn each_guard_has_a_rule_that_is_evaluated() {
     panic!("no rule was evaluated for {:?}", UNUSED.take());
 }
 
-/// Demands a plan in which `wrong` breaks `rule`, and `right` breaks none.
+/// Asserts that the tests detect the bug `name`. Some plan must make the faulty core `wrong` break
+/// `rule`, and the correct core `right` must break no rule in that same plan.
 fn assert_caught(name: &str, [right, wrong]: [Core; 2], loads: &'static [Load], rule: &str) {
     let plan = fixed_plans(loads).find(|plan| plan.run(wrong) == Err(rule));
     let plan = plan.unwrap_or_else(|| panic!("{name} does not break `{rule}`"));

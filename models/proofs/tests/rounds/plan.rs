@@ -1,4 +1,4 @@
-//! Draws a cluster with its requests and faults, and runs it.
+//! Generates a random test plan (a cluster, its requests and its faults), and runs it.
 
 use crate::disk::Disk;
 use crate::host::{Host, Network, is_of_request};
@@ -20,10 +20,10 @@ use rand::{RngExt as _, SeedableRng as _};
 use std::rc::Rc;
 use std::sync::Arc;
 
-/// The number of keys, and the bytes of a large value.
+/// The data of a test: the number of keys, and the size of a large value in bytes.
 pub(crate) type Load = (u64, usize);
 
-/// The timers that are tried after each phase.
+/// The number of timers that are tested in isolation after each phase of a plan.
 const TRIED_TIMERS: usize = 4;
 
 #[derive(Clone, Copy, Debug)]
@@ -44,13 +44,14 @@ struct Phase {
     fault: Fault,
     requests_per_100_keys: u64,
     loss: f64,
-    /// The steps after the last request. With few, the next fault interrupts the recovery.
+    /// The number of steps that run after the phase's last request. If it is small, the next fault
+    /// interrupts the recovery from this one.
     last_steps: u64,
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct Plan {
-    /// The number of nodes, and N.
+    /// The number of nodes, and the replication factor N.
     size: (u64, u8),
     load: Load,
     phases: Vec<Phase>,
@@ -90,7 +91,8 @@ impl Plan {
             let (strays, mut rounds) = (run.strays(), run.cluster.rounds());
             rounds.shuffle(&mut run.rng);
             rounds.sort_by_key(|round| !round.pair.contains(&victim));
-            // Each timer works alone on a clone, so that no other mechanism hides its failure.
+            // Run each timer alone, on its own clone of the cluster. Otherwise another repair
+            // mechanism could do this timer's work, and hide that the timer fails.
             for round in rounds.into_iter().take(TRIED_TIMERS) {
                 run.cluster.clone().run_until_idle(|_| vec![round], &strays, &mut run.rng)?;
             }
@@ -103,7 +105,8 @@ impl Plan {
     fn config(&self, core: Core, rng: &mut Rng) -> Config {
         use ring::Strategy::{EqualPartitions, RandomTokens};
         let (nodes, n) = self.size;
-        // Few ranges give deep trees. Many ranges need several messages for their roots.
+        // Vary the number of ranges on the ring. With few ranges, the Merkle trees are deep. With
+        // many ranges, the roots of the trees need several messages.
         let strategies = [
             RandomTokens { tokens: 1 },
             EqualPartitions { partitions: 16 },
@@ -132,7 +135,8 @@ struct Run {
     config: Arc<Config>,
     load: Load,
     cluster: Cluster,
-    /// The cluster before each phase.
+    /// A snapshot of the cluster from before each phase. Restored backups take their disks from
+    /// here.
     backups: Vec<Cluster>,
     network: Network,
     rng: Rng,
@@ -174,7 +178,8 @@ impl Run {
         *self.config.ring().nodes().choose(&mut self.rng).unwrap()
     }
 
-    /// Inputs that must not keep a round from its repair: old messages, suspicions and other timers.
+    /// Returns inputs to deliver in the middle of a round of repair: old messages, suspicions and
+    /// other timers. The round must make progress in spite of them.
     fn strays(&mut self) -> Network {
         let mut strays = self.network.clone();
         for node in self.config.ring().nodes().to_vec() {
@@ -198,7 +203,7 @@ impl Run {
             }
             let request = self.request(coordinator);
             self.step(coordinator, Input::Client { request, ambient: Ambient::default() })?;
-            // Timers are rare here, so that the work piles up.
+            // Fire timers only rarely during the requests, so that repair work accumulates.
             if self.rng.random_ratio(4, self.load.0 as u32) {
                 self.fire()?;
             }
@@ -234,7 +239,7 @@ impl Run {
         Ok(())
     }
 
-    /// Draws a get, a put or a delete.
+    /// Generates a random get, put or delete.
     fn request(&mut self, coordinator: NodeId) -> Request {
         let (rng, (keys, large)) = (&mut self.rng, self.load);
         let key = key(rng.random_range(0..keys));
@@ -270,7 +275,8 @@ impl Run {
 
     fn step(&mut self, node: NodeId, mut input: Input) -> Checked {
         if let Input::Client { ambient, .. } | Input::Peer { ambient, .. } = &mut input {
-            // The clock is coarse, so that stamps can tie.
+            // The clock advances only once in 16 requests, so that writes can have equal
+            // timestamps.
             *ambient =
                 Ambient { stamp: Stamp(1 + self.requests / 16), epoch: Epoch(self.rng.random()) };
         }
