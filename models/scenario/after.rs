@@ -1,4 +1,7 @@
-//! The clause `after c1.1 o0.1` at the end of a client's step or of an operator's command.
+//! Parses and validates the `after` clause, which can end a client's step or an operator's command.
+//!
+//! For example, `get k after c0.1 o0.1` starts only when client 0's first request and operator 0's
+//! first command have ended.
 
 use super::table::{Located, Table};
 use super::{Move, Order, Problem, Scenario, ScenarioError, Schedule};
@@ -7,19 +10,21 @@ use std::fmt;
 use std::str::FromStr;
 use std::sync::Mutex;
 
-/// A request or a command, by the indexes of its script and of its place in that script.
+/// A client's request or an operator's command. The first number is the index of the client or
+/// operator. The second is the position in its list of steps or commands. Both count from 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Task {
-    /// It ends when the client has an answer, or gives up.
+    /// A client's request. It ends when the client gets an answer or gives up.
     Request(usize, usize),
-    /// It ends with its change.
+    /// An operator's command. It ends when the layout change that it belongs to has finished.
     Command(usize, usize),
 }
 
-/// Pairs of a task and a task that must end before it starts.
+/// The `after` clauses of a scenario. In each pair, the first task starts only when the second task
+/// has ended.
 pub(crate) type Waits = &'static [(Task, Task)];
 
-/// A step or a command, parsed without its clause.
+/// Parses a step or a command, and discards its `after` clause. `read` parses the clauses later.
 pub(super) struct Bare<T>(pub(super) T);
 
 impl<T: FromStr<Err = Problem>> FromStr for Bare<T> {
@@ -31,7 +36,8 @@ impl<T: FromStr<Err = Problem>> FromStr for Bare<T> {
 }
 
 fn split(text: &str) -> Result<(&str, Vec<Task>), Problem> {
-    // A key or an item can be named `after` too.
+    // A key or a cart item can itself be named `after`. So the word starts a clause only if the
+    // text before it is already a complete step or command.
     let is_clause = |(own, _): &(&str, &str)| {
         let words = Vec::from_iter(own.split_whitespace());
         own.contains('@')
@@ -62,7 +68,8 @@ impl Task {
             .find(|it| it.to_string() == name)
     }
 
-    /// Whether the scripts alone let this task start only after `other`.
+    /// Whether this task always starts after `other`, even without an `after` clause. That is so if
+    /// it comes later in the same script, or belongs to a later client in a sequential schedule.
     fn follows(self, other: Task, schedule: Schedule) -> bool {
         match (self, other) {
             (Task::Request(a, _), Task::Request(b, _)) => {
@@ -83,7 +90,8 @@ impl fmt::Display for Task {
     }
 }
 
-/// Reads the clauses, once `scenario` has its scripts.
+/// Parses and validates all `after` clauses, and stores them in `scenario`. The scenario's clients
+/// and operators must already be set.
 pub(super) fn read<'t>(root: &Table<'t>, scenario: &mut Scenario) -> Result<(), ScenarioError> {
     static TABLES: Mutex<BTreeSet<Waits>> = Mutex::new(BTreeSet::new());
     let mut texts: Vec<(Task, &Located<'t>)> = Vec::new();
@@ -146,7 +154,8 @@ fn check(
     if scenario.past.iter().any(is_past) {
         return wrong("but is a write of [past]", "remove its `after`");
     }
-    // The end of a change is known by its version, which the changes of two operators can share.
+    // The model recognises the end of a layout change by the layout's version number. That is
+    // ambiguous if two operators plan changes, because their changes can get the same version.
     let planners = operators(scenario).iter().filter(|orders| orders.iter().any(plans));
     if matches!(awaited, Task::Command(..))
         && (planners.count() > 1 || changes_up_to(scenario, awaited) == 0)
@@ -164,20 +173,22 @@ fn plans(order: &Order) -> bool {
     order.what.iter().any(Move::is_planned)
 }
 
-/// The number of changes that a command's operator has planned with it. 0 for a request.
+/// Counts the layout changes that the operator of `task` plans, up to and including this command.
+/// Returns 0 if `task` is a client's request.
 pub fn changes_up_to(scenario: &Scenario, task: Task) -> u64 {
     let Task::Command(operator, index) = task else { return 0 };
     let orders = operators(scenario).get(operator).into_iter().flatten();
     orders.take(index + 1).filter(|it| plans(it)).count() as u64
 }
 
-/// Pairs of a task and a task that must end before it starts.
+/// Returns the scenario's `after` clauses. In each pair, the first task starts only when the second
+/// task has ended.
 #[inline]
 pub fn waits(scenario: &Scenario) -> Waits {
     scenario.faults.zones.scope.waits
 }
 
-/// The step or command as a file has it.
+/// Formats the step or command `task` as it is written in a scenario file, with its `after` clause.
 pub fn written(scenario: &Scenario, task: Task) -> String {
     let own = match task {
         Task::Request(client, index) => scenario.clients[client][index].to_string(),

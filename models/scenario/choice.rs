@@ -1,4 +1,5 @@
-//! One changed choice of a scenario, as `--with` and `--why` write it.
+//! Parses a change to a scenario, such as `r=2`, and applies it. The flags `--with` and `--why` use
+//! this notation.
 
 use super::cluster::check_size;
 use super::down::{self, Down};
@@ -13,22 +14,27 @@ use dynamo_protocol::settings::SETTINGS;
 use std::fmt;
 use std::str::FromStr;
 
-/// A value for a setting (`r=2`), for a decision of `[policy]` (`store=overwrite`), or for the level or
-/// the kind of quorum of one request (`c0.2=all`). It can also be `nodes=5`, a budget or a switch of `[faults]`
-/// (`crashes=1`), `keys=pinned` or `expiry=off`. Several values that change together are written `r=2,w=2`.
+/// A change to a scenario, written as `KEY=VALUE`. It can set:
+/// - a setting of the cluster (`r=2`), or the number of nodes (`nodes=5`);
+/// - a decision of `[policy]` (`store=overwrite`);
+/// - the consistency level or the kind of quorum of one request (`c0.2=all`);
+/// - a budget or a switch of `[faults]` (`crashes=1`);
+/// - `keys=pinned` or `expiry=off`.
+///
+/// Several values that change together are joined with commas, as in `r=2,w=2`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Choice {
-    /// The setting, the decision or the request.
+    /// The name of the thing to change, such as the setting `r` or the request `c0.2`.
     pub key: String,
-    /// Its new value.
+    /// The new value for `key`.
     pub value: String,
-    /// The further keys and values that change with it.
+    /// More pairs of a key and a value, which are applied together with the first pair.
     others: Vec<(String, String)>,
 }
 
 impl Choice {
-    /// [`Choice::applied_to`] checks the names.
+    /// Creates the choice `key=value`. It is not validated until [`Choice::applied_to`] is called.
     pub fn new(key: impl ToString, value: impl ToString) -> Choice {
         Choice { key: key.to_string(), value: value.to_string(), others: Vec::new() }
     }
@@ -38,11 +44,13 @@ impl Choice {
         [(self.key.as_str(), self.value.as_str())].into_iter().chain(others)
     }
 
-    /// `scenario` with this choice, and without `reaches`. A higher N adds the nodes that it needs.
-    /// Fails if no file could say that.
+    /// Returns a copy of `scenario` with this choice applied, and with an empty `reaches` list. If
+    /// the choice raises N above the number of nodes, nodes are added. Fails if the result would
+    /// not be a valid scenario file.
     pub fn applied_to(&self, scenario: &Scenario) -> Result<Scenario, Problem> {
         let mut changed = Scenario { reaches: Vec::new(), ..scenario.clone() };
-        // The settings limit each other, so they change in one step.
+        // Apply all settings at once, because they are validated against each other. For example, R
+        // must not exceed N.
         let given = |key: &str| Some(self.parts().rfind(|part| part.0 == key)?.1.into());
         changed.cluster.settings = scenario.cluster.with(None, given).map_err(|bad| bad.problem)?;
         if changed.cluster.n > large::all_nodes(scenario) {
@@ -64,7 +72,7 @@ impl Choice {
     }
 }
 
-/// One choice that makes all of `choices`. `None` if there is none.
+/// Combines `choices` into one choice that applies them all. Returns `None` if `choices` is empty.
 pub fn together(choices: impl IntoIterator<Item = Choice>) -> Option<Choice> {
     choices.into_iter().reduce(|mut all, choice| {
         all.others.push((choice.key, choice.value));
@@ -73,7 +81,8 @@ pub fn together(choices: impl IntoIterator<Item = Choice>) -> Option<Choice> {
     })
 }
 
-/// Sets a value that is not a setting.
+/// Applies one `key=value` pair whose key is not a protocol setting. `applied_to` handles the
+/// settings itself.
 fn set(scenario: &mut Scenario, key: &str, value: &str) -> Result<(), Problem> {
     if let Some((_, choices)) = Policy::DECISIONS.iter().find(|decision| decision.0 == key) {
         let is_known = scenario.cluster.policy.choose(key, value);
@@ -121,7 +130,9 @@ fn set_nodes(scenario: &mut Scenario, value: &str) -> Result<(), Problem> {
     }
     let wrong = |_| Problem::new(format!("nodes is `{value}`"), "write it as in nodes=5");
     scenario.cluster.nodes = value.parse().map_err(wrong)?;
-    // `[past]` and the clocks have a value for each node, so no smaller cluster stands for this one.
+    // A cluster above `MAX_NODES` is allowed only if it can be reduced to a smaller one (see
+    // `large.rs`). That is impossible with `[past]` or skewed clocks, which have a value for each
+    // node.
     if scenario.cluster.nodes > MAX_NODES && scenario.past.is_empty() && !scenario.has_skew() {
         return Ok(());
     }
@@ -148,7 +159,8 @@ fn set_level(scenario: &mut Scenario, request: &str, value: &str) -> Result<(), 
     Err(Problem::new(message, "write it as in r=2, store=overwrite or c0.1=all"))
 }
 
-/// Checks a scenario that was changed after parsing. If it stands for a larger cluster, it may gain nodes.
+/// Validates a scenario that was changed after parsing. If the scenario is the reduced form of a
+/// larger cluster (see `large.rs`), this first adds any nodes that the change makes necessary.
 pub fn revalidate(scenario: &mut Scenario) -> Result<(), Problem> {
     large::refit(scenario)?;
     let parsed = Scenario::parse(&scenario.to_bare_toml(), "");

@@ -6,21 +6,21 @@ use dynamo_protocol::names::unknown;
 use std::collections::BTreeSet;
 use std::sync::Mutex;
 
-/// The most lines of `[outcomes]`. Each takes a search of its own.
+/// The maximum number of lines in `[outcomes]`. Each line needs its own search.
 pub const MAX_OUTCOMES: usize = 256;
 
-/// Stands for the expected verdict if the user does not guess.
+/// The text that a user writes in place of an expected verdict, to ask without expecting a result.
 pub const OPEN: &str = "?";
 
 /// One line of `[outcomes]`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub struct OutcomeClaim {
-    /// The answers.
+    /// The answers to the clients' requests that this line asks about.
     pub outcome: ClientOutcome,
-    /// The answers as text.
+    /// `outcome` as text, such as `c0.1 = stored, c0.2 = none`.
     pub name: String,
-    /// False only for `never`.
+    /// Whether the file allows this outcome: true for `possible` and `?`, and false for `never`.
     pub is_possible: bool,
     is_open: bool,
 }
@@ -36,9 +36,9 @@ pub(crate) struct Claims {
 #[doc(hidden)]
 #[non_exhaustive]
 pub enum Sought {
-    /// A run with the answers of this line of `[outcomes]`.
+    /// A run in which the clients get the answers of the `[outcomes]` line with this index.
     Line(usize),
-    /// A run whose requests have all ended, and that fits no line.
+    /// A run in which all requests have ended, and whose answers match no line of `[outcomes]`.
     Unlisted,
 }
 
@@ -47,7 +47,8 @@ impl OutcomeClaim {
         OutcomeClaim { name: outcome.to_string(), outcome, is_possible, is_open: false }
     }
 
-    /// `possible`, `never`, or `?` if either is right.
+    /// Returns the expected verdict as the file writes it: `possible`, `never`, or `?` if the file
+    /// accepts both.
     pub fn expected(&self) -> &'static str {
         match self.is_possible {
             true if self.is_open => OPEN,
@@ -96,7 +97,7 @@ pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), Scen
     Ok(())
 }
 
-/// The line of `[outcomes]` that a search looks for.
+/// Returns the line of `[outcomes]` that the search of this scenario looks for, if there is one.
 #[inline]
 pub fn sought_line(scenario: &Scenario) -> Option<&'static ClientOutcome> {
     let Sought::Line(index) = scenario.sought()? else { return None };
@@ -109,7 +110,8 @@ impl Scenario {
         self.claims().lines
     }
 
-    /// Replaces the lines of `[outcomes]`. Each has whether it is expected to be possible.
+    /// Replaces the lines of `[outcomes]`. The flag of each line is true if the outcome is expected
+    /// to be `possible`, and false for `never`.
     pub fn set_outcomes(&mut self, lines: impl IntoIterator<Item = (ClientOutcome, bool)>) {
         self.set_claims(lines.into_iter().map(|it| OutcomeClaim::new(it.0, it.1)).collect());
     }
@@ -120,8 +122,11 @@ impl Scenario {
         *self.claims_mut() = Claims { lines, sought: None };
     }
 
-    /// This scenario with one question: whether a run is `sought`. [`Property`] is released and cannot
-    /// grow, so such a run refutes `linearizable`, the one property whose model records all answers.
+    /// Returns this scenario with a single goal: to find a run that matches `sought`.
+    ///
+    /// The search reports such a run as a counterexample to `linearizable`. A separate [`Property`]
+    /// for this would break the released API. `linearizable` is used because it is the only
+    /// property whose model records all answers.
     #[doc(hidden)]
     #[must_use]
     pub fn seeking(mut self, sought: Sought) -> Scenario {
@@ -129,7 +134,8 @@ impl Scenario {
         Scenario { expect: vec![(Property::Linearizable, None)], reaches: Vec::new(), ..self }
     }
 
-    /// The reverse of [`Scenario::seeking`].
+    /// Undoes [`Scenario::seeking`]: restores the properties and the outcomes that `original` asks
+    /// for.
     #[doc(hidden)]
     #[must_use]
     pub fn asking_as(mut self, original: &Scenario) -> Scenario {
@@ -142,20 +148,23 @@ impl Scenario {
         self.claims().sought
     }
 
-    /// The conditions of the sought line. [`Scenario::seeks`] judges only its answers.
+    /// Returns the conditions on the nodes' state in the `[outcomes]` line that the search looks
+    /// for. The caller must check them, because [`Scenario::seeks`] compares only the clients'
+    /// answers.
     #[doc(hidden)]
     #[inline]
     pub fn sought_conditions(&self) -> &[NodeCondition] {
         sought_line(self).map_or(&[], |it| &it.conditions)
     }
 
-    /// Whether all requests have ended in `outcome`.
+    /// Whether `outcome` has a result for every request of this scenario.
     #[doc(hidden)]
     pub fn is_complete(&self, outcome: &ClientOutcome) -> bool {
         outcome.endings.len() == self.clients.iter().map(Vec::len).sum()
     }
 
-    /// Whether a run with the answers `so_far` is sought.
+    /// Whether the search looks for a run like this one, in which the clients have got the answers
+    /// `so_far`.
     #[doc(hidden)]
     pub fn seeks(&self, so_far: &ClientOutcome) -> bool {
         let fits = |line: &OutcomeClaim| so_far.includes(&line.outcome);

@@ -1,4 +1,5 @@
-//! The skews that a check tries with `skewed-clocks`. Each write of a run is one tick.
+//! Chooses the clock skews that a check tries when `skewed-clocks` is on. A skew says how many
+//! ticks each node's clock is ahead. Time advances by one tick with each write of a run.
 
 use super::limits::between;
 use super::table::Table;
@@ -6,10 +7,11 @@ use super::{MAX_NODES, Problem, Scenario, ScenarioError};
 use dynamo_judge::small::MAX_PUTS;
 use std::collections::BTreeSet;
 
-/// The ticks that each node's clock is ahead.
+/// A clock skew: for each node, the number of ticks by which its clock is ahead.
 pub(crate) type Clocks = [u8; MAX_NODES as usize];
 
-/// A skew that outlasts any run.
+/// A difference between two clocks that is larger than the number of ticks in any run. The slower
+/// clock then never catches up with a reading of the faster one.
 const FAR: u8 = MAX_PUTS as u8 + 1;
 
 /// Parses the key `clocks` of `[search]`.
@@ -37,20 +39,25 @@ pub(super) fn read(
 }
 
 impl Scenario {
-    /// Whether clocks that disagree stamp versions.
+    /// Whether clock skew matters in this scenario: `skewed-clocks` is on, versions carry
+    /// timestamps, and there are at least two nodes.
     #[doc(hidden)]
     pub fn has_skew(&self) -> bool {
         self.faults.skewed_clocks && self.cluster.versioning.has_stamps() && self.cluster.nodes > 1
     }
 
-    /// The ticks that the clock of `node` is ahead. The first skew that is tried lets stamps tie.
+    /// Returns the number of ticks by which the clock of `node` is ahead. With `skewed-clocks`,
+    /// node `i` is `i` ticks ahead, unless the scenario sets `clocks`. This default skew is small,
+    /// so that two writes can get equal timestamps.
     #[doc(hidden)]
     pub fn skew(&self, node: u64) -> u64 {
         let ticks = self.clocks().map_or(node, |clocks| clocks[node as usize].into());
         if self.faults.skewed_clocks { ticks } else { 0 }
     }
 
-    /// This scenario with each further skew: none, and far apart in enough orders.
+    /// Returns a copy of this scenario for each other clock skew that a check must try. These are
+    /// skews with clocks far apart, in different orders, and finally no skew at all. Returns
+    /// nothing if skew does not matter, or if the scenario sets `clocks`.
     #[doc(hidden)]
     pub fn with_other_clocks(&self) -> impl Iterator<Item = Scenario> {
         let writes = |key| self.puts().iter().filter(|it| it.step.key == key).count();
@@ -65,7 +72,9 @@ impl Scenario {
     }
 }
 
-/// Skews in which any `stampers` of the nodes come in each order.
+/// Returns skews in which all clocks are far apart. For every set of `stampers` nodes, each order
+/// of their clocks occurs in at least one skew. `stampers` is the largest number of nodes that can
+/// put a timestamp on one key.
 fn far_apart(nodes: usize, stampers: usize) -> Vec<Clocks> {
     let longer = |order: Vec<usize>| {
         Vec::from_iter(
@@ -84,7 +93,8 @@ fn far_apart(nodes: usize, stampers: usize) -> Vec<Clocks> {
         );
         covered.len() > before
     };
-    // The reverse of an order covers most that is new.
+    // Try each order together with its reverse. No two nodes are in the same order in both, so
+    // fewer skews are needed in total.
     let both = orders.into_iter().flat_map(|it| [it.iter().rev().copied().collect(), it]);
     let rank = |order: &[usize], node| order.iter().position(|it| *it == node).unwrap_or(0) as u8;
     both.filter(is_new).map(|order| std::array::from_fn(|node| FAR * rank(&order, node))).collect()

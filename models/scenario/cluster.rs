@@ -103,18 +103,21 @@ impl Cluster {
     }
 }
 
-/// Like [`Cluster::line`], with only those further settings that differ from a real node's defaults.
+/// A shorter form of [`Cluster::line`]. It always names N, R, W and the kind of quorum, but other
+/// settings only if they differ from a real node's defaults.
 pub fn brief_line(cluster: &Cluster, nodes: &str) -> String {
     let Settings { n, r, w, quorum, .. } = cluster.settings;
     let mut line = format!("{nodes}, N={n} R={r} W={w}, {quorum} quorum");
     let usual = Settings { quorum, ..Settings::new(n, r, w) };
-    // The ring only decides the owners, which the answer names if they matter.
+    // Omit the settings of the ring. They only decide which nodes own a key, and the verdict names
+    // the owners when they matter.
     let ring = ["strategy", "partitions", "tokens", "placement"];
     for (setting, value) in cluster.settings.entries().filter(|it| !ring.contains(&it.0.key)) {
         if usual.entries().any(|it| it.0.key == setting.key && it.1 == value) {
             continue;
         }
-        // A value such as `last-writer-wins` names its setting.
+        // Omit the word `versioning`, because a value such as `last-writer-wins` is clear by
+        // itself.
         if setting.key == "versioning" {
             line += &format!(", {value}");
         } else {
@@ -125,7 +128,8 @@ pub fn brief_line(cluster: &Cluster, nodes: &str) -> String {
     line
 }
 
-/// The flags for `settings`: N, R and W, the keys in `always`, and all that differ from a node's defaults.
+/// Formats `settings` as command-line flags. The result has N, R and W, the settings named in
+/// `always`, and every setting that differs from a real node's default.
 pub fn setting_flags(settings: &Settings, always: &[&str]) -> String {
     let Settings { n, r, w, .. } = *settings;
     let (mut flags, usual) = (format!("--n {n} --r {r} --w {w}"), Settings::new(n, r, w));

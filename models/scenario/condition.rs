@@ -1,7 +1,8 @@
 //! Named conditions on the state of the nodes, which a line of `[outcomes]` can ask for.
 //!
-//! `Property` and `Mechanism` are released and cannot grow. A new invariant is a condition that is
-//! `never` met, and a new mechanism is one that is `possible`.
+//! Add new checks here, because a new variant of `Property` or `Mechanism` would break the released
+//! API. To add an invariant, define the condition that violates it, and expect `never`. To add a
+//! mechanism, define the condition that shows it, and expect `possible`.
 
 use dynamo_protocol::named;
 use dynamo_protocol::node::Node;

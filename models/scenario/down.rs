@@ -1,4 +1,5 @@
-//! The key `down` of `[faults]`: members that are down from the start, which all others have noticed.
+//! The key `down` of `[faults]`. It takes members down from the start of a run, and all other
+//! members already know that they are down.
 
 use super::limits::between;
 use super::spelling::plain;
@@ -14,24 +15,26 @@ pub(super) const KEY: &str = "down";
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[doc(hidden)]
 pub struct Down {
-    /// A bit set. If the scenario gives only their number, this is the first choice: n0, n1 and so on.
+    /// The nodes that are down, with one bit for each node. If the scenario gives only a count, as
+    /// in `down = 2`, these are the lowest nodes. `other_choices` returns the other combinations.
     nodes: u8,
     is_named: bool,
 }
 
 #[doc(hidden)]
 impl Down {
-    /// `count` must be below 8.
+    /// Creates the value for `down = COUNT`: any `count` nodes are down. `count` must be below 8.
     pub(super) fn any(count: u8) -> Down {
         Down { nodes: (1 << count) - 1, is_named: false }
     }
 
-    /// Each node must be below 8.
+    /// Creates the value for a list such as `down = [0, 2]`. Each node's number must be below 8.
     pub(super) fn named(nodes: &[u8]) -> Down {
         Down { nodes: nodes.iter().fold(0, |all, it| all | 1 << it), is_named: true }
     }
 
-    /// The number in `down = 2`, and otherwise 0.
+    /// Returns the count if the scenario gives only a count, as in `down = 2`. Returns 0 if the
+    /// scenario names the nodes.
     pub(super) fn unnamed(self) -> usize {
         if self.is_named { 0 } else { self.nodes().count() }
     }
@@ -59,13 +62,15 @@ impl Down {
         (0..8).filter(move |node| self.has(*node))
     }
 
-    /// This one choice of nodes.
+    /// Returns the same nodes as an explicit list, so that a check tries no other combination of
+    /// nodes.
     #[must_use]
     pub fn chosen(self) -> Down {
         Down { is_named: true, ..self }
     }
 
-    /// `scenario` with each further choice of as many members.
+    /// For `down = COUNT`, returns a copy of `scenario` for each other combination of that many
+    /// members. Returns nothing if the scenario names the nodes that are down.
     pub fn other_choices(scenario: &Scenario) -> Vec<Scenario> {
         let first = Down::of(&scenario.faults);
         let mut others = Vec::new();
@@ -90,7 +95,8 @@ impl Down {
         Down::check(scenario)
     }
 
-    /// The size of the smallest cluster that has these nodes, and `running` others.
+    /// Returns the size of the smallest cluster that contains all nodes that are down, and at least
+    /// `running` other nodes.
     pub(super) fn least_nodes(self, running: u8) -> u8 {
         (u8::BITS - self.nodes.leading_zeros()).max(self.nodes.count_ones() + u32::from(running))
             as u8
@@ -114,7 +120,8 @@ impl Down {
         Ok(())
     }
 
-    /// The value in a file.
+    /// Formats the value of `down` for a scenario file: a count such as `2`, or a list such as
+    /// `[0, 2]`.
     pub(super) fn value(self) -> String {
         let nodes = Vec::from_iter(self.nodes());
         if self.is_named { format!("{nodes:?}") } else { nodes.len().to_string() }
@@ -134,7 +141,8 @@ impl fmt::Display for Down {
     }
 }
 
-/// Takes the `named` nodes down. A large cluster then becomes the smaller one that stands for it.
+/// Marks the `named` nodes as down. If the cluster has more than `MAX_NODES` nodes, this also
+/// reduces it to a smaller cluster that represents it (see `large.rs`).
 pub fn take_down(scenario: &mut Scenario, named: &[usize]) -> Result<(), Problem> {
     let named = &Vec::from_iter(named.iter().map(|node| *node as u8));
     if scenario.cluster.nodes > MAX_NODES {
@@ -145,7 +153,8 @@ pub fn take_down(scenario: &mut Scenario, named: &[usize]) -> Result<(), Problem
     Down::check(scenario)
 }
 
-/// The nodes whose entry in `zones` is `name`, apart from its spelling.
+/// Returns the numbers of the nodes in the zone `name`. `zones` gives the zone of each node. The
+/// comparison ignores differences in spelling, such as upper and lower case.
 pub fn nodes_of_zone(zones: &[String], name: &str) -> Result<Vec<usize>, Problem> {
     let mut known = Vec::from_iter(zones.iter().map(String::as_str).filter(|it| !it.is_empty()));
     known.sort_unstable();

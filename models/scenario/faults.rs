@@ -1,6 +1,7 @@
 //! The kinds of fault, and the budget of each: how often it may happen in a scenario.
 //!
-//! These types are released and cannot grow. A new fault goes into `modes.rs`.
+//! A new variant or field in these types would break the released API. Add a new fault to
+//! `modes.rs` instead.
 
 use super::down::{self, Down};
 use super::zones::{self, ZoneFaults};
@@ -237,7 +238,8 @@ pub struct Faults {
     pub restored_disks: bool,
     /// If true, the node is not told that its disk was restored, and must find out from its
     /// neighbours. The backup is then the disk as it was when the cluster was created, or at a
-    /// `flush` step of the setup. Without `restored_disks`, see [`FaultMode::DiskCheck`].
+    /// `flush` step of the setup. If `restored_disks` is false, this field only turns on
+    /// [`FaultMode::DiskCheck`].
     pub unnoticed: bool,
     /// Whether the nodes' clocks disagree. A check tries several skews, unless `[search]` has `clocks`.
     /// This has no effect on dotted versions or untruncated vector clocks, which use no timestamps.
@@ -277,7 +279,7 @@ impl Faults {
         Faults { budgets, total: Some(budgets.total()), ..Faults::default() }
     }
 
-    /// Whether a crash takes a disk back to its backup, and nobody tells the node.
+    /// Whether a crash restores the node's disk from a backup, without the node being told.
     #[doc(hidden)]
     pub fn hides_restores(&self) -> bool {
         self.restored_disks && self.unnoticed
@@ -309,7 +311,7 @@ impl Faults {
     }
 }
 
-/// Whether no run has a fault.
+/// Whether `faults` allows no fault at all: no budget can be spent, and no node is `down`.
 pub fn is_calm(faults: &Faults) -> bool {
     faults.left(FaultCounts::default()).is_none() && Down::of(faults).is_none()
 }
@@ -358,12 +360,12 @@ impl FromStr for Faults {
     }
 }
 
-/// Turns `lasting` off.
+/// Turns the fault mode `lasting` off, so that faults can end while the clients are still running.
 pub fn let_faults_end(faults: &mut Faults) {
     faults.switch(FaultMode::Lasting, false);
 }
 
-/// Whether `zone-loss` is set.
+/// Whether the scenario sets `zone-loss`, which lets the nodes of one zone lose their disks.
 pub fn loses_a_zone(faults: &Faults) -> bool {
     faults.zones.lost.is_some()
 }

@@ -76,7 +76,8 @@ named! {
     }
 }
 
-/// An action, or a pointer to one. The cluster model, which defines actions, depends on this crate.
+/// Implemented by the cluster model's actions, and by pointers to them. This crate cannot name the
+/// action type directly, because the cluster model depends on this crate.
 #[doc(hidden)]
 pub trait HasKind {
     fn kind(&self) -> Kind;

@@ -1,17 +1,20 @@
-//! A cluster of more than [`MAX_NODES`] nodes is checked as a smaller one.
+//! Reduces a cluster of more than [`MAX_NODES`] nodes to a smaller one that the checker can search.
+//! The smaller cluster *stands for* the whole cluster: it should get the same verdicts.
 //!
-//! One key on a fixed layout involves few nodes. Nodes are *alike* if no request names them, they share
-//! a zone, and `down` names all or none of them. The smaller cluster keeps the named nodes, and of each
-//! group of alike nodes enough for these roles:
+//! This works because one key on a fixed layout involves only a few nodes. Nodes are
+//! interchangeable if no request names them, they are in the same zone, and `down` names all or
+//! none of them. The smaller cluster keeps every node that a request names. From each group of
+//! interchangeable nodes, it keeps enough for these roles:
 //!
-//! - the owners that the ring can take from the group;
-//! - the fallbacks that the faults can reach, and the nodes of `down = COUNT`;
-//! - another node, as a contact.
+//! - the owners that the ring can choose from the group;
+//! - the fallbacks that a request can reach after faults, and the nodes for `down = COUNT`;
+//! - one more node, which a client can contact.
 //!
-//! If too many nodes matter, a scenario file is refused. A node's file gets a *sample* of its nodes
-//! instead, and each verdict says so.
+//! If that needs too many nodes, a scenario file is refused. For the configuration file of a real
+//! node, the checker instead uses a *sample* of the nodes, and each verdict says so.
 //!
-//! This is an argument, not a proof. `models/tests/large.rs` compares it with whole clusters.
+//! The reduction is not proved correct. `models/tests/large.rs` compares its verdicts with those of
+//! whole clusters.
 
 use super::down::Down;
 use super::scope::{interned, tries_keys_anywhere, try_keys_anywhere};
@@ -23,7 +26,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
-/// A node of the whole cluster.
+/// A node of the whole, unreduced cluster. `is_kept` says whether the smaller cluster includes it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Member {
     pub(super) zone: Option<String>,
@@ -32,7 +35,8 @@ pub(super) struct Member {
     is_kept: bool,
 }
 
-/// Replaces the cluster of `scenario` by the smaller one. `down` has the nodes that are down by name.
+/// Replaces the cluster of `scenario` by a smaller cluster that stands for it. `down` lists the
+/// nodes that the scenario names as down.
 pub fn reduce(scenario: &mut Scenario, down: &[u8]) -> Result<(), Problem> {
     let down = Vec::from_iter(down.iter().copied().map(usize::from));
     reduce_from(scenario, scenario.cluster.nodes.into(), &down)
@@ -54,7 +58,8 @@ fn reduce_from(scenario: &mut Scenario, count: usize, down: &[usize]) -> Result<
         is_kept: false,
     };
     let members = Vec::from_iter(nodes.iter().map(member));
-    // Only the user's own names count: the checker also renames a key, to move it.
+    // A suffix such as `~7` pins a key to one position on the ring. Test for it here, while the
+    // keys still have the user's names, because the checker later adds such suffixes itself.
     if scenario.keys().iter().any(|key| stem(key) != *key) {
         return Err(refusal(scenario, &members, "with a pinned key each node can matter"));
     }
@@ -64,8 +69,11 @@ fn reduce_from(scenario: &mut Scenario, count: usize, down: &[usize]) -> Result<
     fit(scenario, members, &nodes)
 }
 
-/// Like [`reduce`], but keeps a sample of `most` nodes if more can matter, also after a later change.
-/// The whole cluster has `count` nodes, which may be more than a scenario can say.
+/// Like [`reduce`], but does not fail if too many nodes can affect the verdict. It then keeps a
+/// sample of `most` nodes, and so does any later `refit` of this scenario.
+///
+/// `count` is the size of the whole cluster. It is a parameter because it may exceed the 255 nodes
+/// that a scenario can hold.
 pub(crate) fn reduce_or_sample(
     scenario: &mut Scenario,
     count: usize,
@@ -77,27 +85,33 @@ pub(crate) fn reduce_or_sample(
     Down::check(scenario)
 }
 
-/// Adds the nodes that a changed scenario needs, if it stands for a larger cluster.
+/// Repeats the reduction after `scenario` was changed, and adds any nodes that it now needs. Does
+/// nothing if the scenario is not the reduced form of a larger cluster.
 pub fn refit(scenario: &mut Scenario) -> Result<(), Problem> {
     let Some(members) = members(scenario) else { return Ok(()) };
     fit(scenario, members.to_vec(), &kept(members))
 }
 
-/// Tells `printed` which cluster it stands for. It was parsed from the text of a run of `original`.
+/// Copies the description of the whole, unreduced cluster from `original` to `printed`. `printed`
+/// is the scenario of one run of `original`, after it was printed and parsed again. Printing loses
+/// that description.
 pub fn inherit_members(printed: &mut Scenario, original: &Scenario) {
     let mut fitted = Scenario { expect: printed.expect.clone(), ..original.clone() };
-    // After a refusal, a check has used the nodes of `original`.
+    // Ignore an error. If `refit` fails here, it also failed in the check, which then used the
+    // nodes of `original` unchanged.
     let _ = refit(&mut fitted);
     printed.faults.zones.scope.spelled.members = fitted.faults.zones.scope.spelled.members;
 }
 
-/// The size of the whole cluster: that of `scenario`, or the one that it stands for. At most 255.
+/// Returns the number of nodes in the whole cluster, before any reduction. The result is capped at
+/// 255.
 pub fn all_nodes(scenario: &Scenario) -> u8 {
     members(scenario)
         .map_or(scenario.cluster.nodes, |members| members.len().try_into().unwrap_or(u8::MAX))
 }
 
-/// A clause that says so, if a node that `scenario` leaves out can matter.
+/// Returns a warning such as `5 nodes do not stand for all 12`, if the reduced `scenario` omits a
+/// node that could affect the verdict.
 pub fn lack_of_nodes(scenario: &Scenario) -> Option<String> {
     let members = members(scenario)?;
     let (few, all) = (scenario.cluster.nodes, members.len());
@@ -107,7 +121,8 @@ pub fn lack_of_nodes(scenario: &Scenario) -> Option<String> {
     Some(format!("{few} nodes do not stand for all {all}"))
 }
 
-/// Says which nodes were checked.
+/// Returns a sentence for the report that says which nodes of a large cluster were checked. Returns
+/// `None` if the cluster was not reduced.
 pub fn remark(scenario: &Scenario) -> Option<String> {
     let members = members(scenario)?;
     let (few, all) = (scenario.cluster.nodes, members.len());
@@ -115,7 +130,9 @@ pub fn remark(scenario: &Scenario) -> Option<String> {
     if lack_of_nodes(scenario).is_some() {
         text = format!("This is only for {few} nodes, which do not stand for all {all}");
     } else if !scenario.placement.zones.is_empty() {
-        // Without zones, the placements count the lists that the ring lacks.
+        // The smaller ring may lack some placements (choices of a key's owners) that the whole ring
+        // has. Say so only with zones. Without zones, the check itself counts the missing
+        // placements.
         text += ", in the placements of their own ring";
     }
     if !kept(members).into_iter().eq(0..few.into()) {
@@ -125,14 +142,16 @@ pub fn remark(scenario: &Scenario) -> Option<String> {
     Some(text + ".")
 }
 
-/// The user's number for each node of a scenario. The model numbers the kept nodes from 0.
+/// Translates the model's node numbers back to the user's. They differ in a reduced cluster,
+/// because the model renumbers the kept nodes from 0.
 pub struct NodeNumbers {
-    /// Empty if the scenario has its whole cluster.
+    /// The user's number for each node of the model. Empty if the cluster was not reduced.
     kept: Vec<usize>,
 }
 
 impl NodeNumbers {
-    /// The numbers in the cluster that `scenario` stands for.
+    /// Builds the translation for `scenario`. If its cluster was not reduced, each node keeps its
+    /// number.
     pub fn of(scenario: &Scenario) -> NodeNumbers {
         NodeNumbers { kept: members(scenario).map(kept).unwrap_or_default() }
     }
@@ -142,7 +161,7 @@ impl NodeNumbers {
         self.kept.get(node as usize).map_or(node, |number| *number as u64)
     }
 
-    /// `down` as text, with the user's numbers.
+    /// Formats the nodes that are `down`, with the user's node numbers.
     pub fn down(&self, down: Down) -> String {
         if down.is_none() || down.unnamed() > 0 {
             return down.to_string();
@@ -150,7 +169,8 @@ impl NodeNumbers {
         listed(down.nodes().map(|node| format!("n{}", self.number(node))), " and ")
     }
 
-    /// `scenario` with the contacts as the user wrote them. It serves only for wording.
+    /// Returns a copy of `scenario` in which each request names its node by the user's number. Use
+    /// the copy only for display, because those numbers may not exist in the reduced cluster.
     pub fn contacts(&self, scenario: &Scenario) -> Scenario {
         let mut written = scenario.clone();
         for step in written.clients.iter_mut().flatten() {
@@ -160,7 +180,8 @@ impl NodeNumbers {
     }
 }
 
-/// `None` also if the caller has set another number of nodes.
+/// Returns the nodes of the whole cluster that `scenario` was reduced from. Returns `None` if the
+/// scenario was not reduced, or if its number of nodes was changed after the reduction.
 fn members(scenario: &Scenario) -> Option<&'static [Member]> {
     let all = scenario.faults.zones.scope.spelled.members;
     (!all.is_empty() && kept(all).len() == scenario.cluster.nodes.into()).then_some(all)
@@ -170,13 +191,15 @@ fn kept(members: &[Member]) -> Vec<usize> {
     (0..).zip(members).filter(|it| it.1.is_kept).map(|it| it.0).collect()
 }
 
-/// `before` has the member for each node of `scenario`.
+/// Chooses which of `members` to keep, and renumbers the nodes of `scenario` to match. `before`
+/// maps each current node number of `scenario` to its index in `members`.
 fn fit(scenario: &mut Scenario, members: Vec<Member>, before: &[usize]) -> Result<(), Problem> {
     static CLUSTERS: Mutex<BTreeSet<&[Member]>> = Mutex::new(BTreeSet::new());
     let sample_size = scenario.faults.zones.scope.spelled.sample_size;
     let members = match (with_enough(scenario, &members), sample_size) {
         (Ok(enough), _) => enough,
-        // A further node would not be one of the founders.
+        // With `[membership]`, keep the current nodes. An added node would not be one of the
+        // initial members.
         (Err(_), Some(_)) if scenario.membership.is_some() => members,
         (Err(_), Some(size)) => with_sample(members, size),
         (Err(reason), None) => return Err(refusal(scenario, &members, &reason)),
@@ -200,7 +223,8 @@ fn fit(scenario: &mut Scenario, members: Vec<Member>, before: &[usize]) -> Resul
     Ok(())
 }
 
-/// `members` with each node kept that can matter, or the reason why these are too many.
+/// Returns a copy of `members` in which every node that can affect the verdict is marked as kept.
+/// The error says why that would be too many nodes.
 fn with_enough(scenario: &Scenario, members: &[Member]) -> Result<Vec<Member>, String> {
     if let Some(part) = obstacle(scenario) {
         return Err(format!("with {part} each node can matter"));
@@ -214,7 +238,8 @@ fn with_enough(scenario: &Scenario, members: &[Member]) -> Result<Vec<Member>, S
     Ok(members)
 }
 
-/// `members` with `size` nodes kept. The zones take turns, and the largest begins.
+/// Marks a sample of `size` members as kept. Members that are already kept come first. The rest are
+/// taken from the zones in rotation, starting with the largest zone.
 fn with_sample(mut members: Vec<Member>, size: u8) -> Vec<Member> {
     let (mut sizes, mut turns) = (BTreeMap::new(), Vec::new());
     for member in &members {
@@ -269,7 +294,8 @@ fn refusal(scenario: &Scenario, members: &[Member], reason: &str) -> Problem {
     )
 }
 
-/// Marks further members as kept.
+/// Marks enough members as kept to fill each role that the head of this file lists: owners,
+/// fallbacks and contacts.
 fn keep_enough(scenario: &Scenario, members: &mut [Member]) {
     let (n, f) = (usize::from(scenario.cluster.n), usize::from(scenario.f));
     let asks = |property| scenario.expect.iter().any(|it| it.0 == property);
@@ -280,7 +306,8 @@ fn keep_enough(scenario: &Scenario, members: &mut [Member]) {
     let per_zone = owners_per_zone(scenario, members);
     let any_down = Down::of(&scenario.faults).unnamed();
     let named_down = most_owners(members, per_zone, true).min(n);
-    // The nodes of `down` count towards `f`.
+    // A check of availability takes `f` nodes (or zones) down. The nodes of `down` count towards
+    // `f`, so the code below takes the maximum of the two numbers, not their sum.
     let probed_down = if probes { f * if has_zones { per_zone } else { 1 } } else { 0 };
     let fallbacks = match is_sloppy {
         true => probed_down.max(any_down + named_down) + suspects(scenario),
@@ -294,7 +321,8 @@ fn keep_enough(scenario: &Scenario, members: &mut [Member]) {
         BTreeSet::from_iter(members.iter().map(|it| (it.zone.clone(), it.is_down)))
     {
         let further = if is_down {
-            // After a fault, a request can turn to a fallback that is down.
+            // Keep a spare node that is down, because after a fault a sloppy request can choose it
+            // as a fallback.
             usize::from(is_sloppy && has_faults).max((probed_down + 1).saturating_sub(n))
         } else if scenario.refers_to_zones() {
             fallbacks.max(any_down) + 1
@@ -306,7 +334,8 @@ fn keep_enough(scenario: &Scenario, members: &mut [Member]) {
         keep(members, per_zone + further, |it| it.zone == zone && it.is_down == is_down);
     }
 
-    // A fault can take the other node away, or put it on the wrong side.
+    // Keep a non-owner for requests that may go to any node. With faults and strict quorums keep
+    // two, because a fault can crash one of them, or put it on the wrong side of a partition.
     let has_free_contact = scenario.clients.iter().flatten().any(|it| it.contact.is_none());
     let others = usize::from(has_free_contact) * (1 + usize::from(has_faults && !is_sloppy));
     let running = match is_sloppy {
@@ -316,7 +345,8 @@ fn keep_enough(scenario: &Scenario, members: &mut [Member]) {
     keep(members, (running + others).max(f), |it| !it.is_down);
 }
 
-/// Keeps at least `count` of the unnamed members that are `wanted`, or else all of them.
+/// Marks at least `count` of the `wanted` members as kept, or all of them if there are fewer.
+/// Members that a request names as its contact do not count, because they are kept anyway.
 fn keep(members: &mut [Member], count: usize, wanted: impl Fn(&Member) -> bool) {
     let mut group = Vec::from_iter(members.iter_mut().filter(|it| !it.is_contact && wanted(it)));
     group.sort_by_key(|it| !it.is_kept);
@@ -325,7 +355,8 @@ fn keep(members: &mut [Member], count: usize, wanted: impl Fn(&Member) -> bool) 
     }
 }
 
-/// The most nodes that the budgets can make a request skip. An early timeout skips all its replicas.
+/// Returns the largest number of nodes that a request can suspect, and therefore skip, within the
+/// fault budgets. One early timeout can make it skip all N replicas.
 fn suspects(scenario: &Scenario) -> usize {
     let mut each = Vec::new();
     for (fault, times) in scenario.faults.budgets.iter() {
@@ -340,7 +371,8 @@ fn suspects(scenario: &Scenario) -> usize {
     each.iter().rev().take(scenario.faults.total.unwrap_or(u8::MAX).into()).sum()
 }
 
-/// The most owners of one key in a zone. Without zones, all nodes count as one zone here.
+/// Returns the largest number of owners that one key can have in a single zone. A cluster without
+/// zones counts as one zone.
 fn owners_per_zone(scenario: &Scenario, members: &[Member]) -> usize {
     let (n, sizes) = (usize::from(scenario.cluster.n), zone_sizes(members.iter()));
     if let Strategy::EvenZones { .. } = scenario.cluster.strategy {
@@ -350,7 +382,8 @@ fn owners_per_zone(scenario: &Scenario, members: &[Member]) -> usize {
     n.saturating_sub(sizes.len()) + 1
 }
 
-/// An upper bound on the owners among the members that are down, or among the others.
+/// Returns an upper bound on the number of a key's owners that are down (if `is_down`) or running
+/// (if not). `per_zone` is the largest number of owners in one zone.
 fn most_owners(members: &[Member], per_zone: usize, is_down: bool) -> usize {
     let sizes = zone_sizes(members.iter().filter(|it| it.is_down == is_down));
     sizes.into_iter().map(|size| size.min(per_zone)).sum()

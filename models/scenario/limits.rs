@@ -2,7 +2,8 @@
 
 use super::error::{Problem, ScenarioError};
 
-/// The maximum number of nodes in a search. A file may have more, if this many can stand for them.
+/// The maximum number of nodes in a search. A scenario file may have more nodes, if its cluster can
+/// be reduced to this size (see `large.rs`).
 pub const MAX_NODES: u8 = 7;
 /// The maximum number of clients.
 pub const MAX_CLIENTS: usize = 4;

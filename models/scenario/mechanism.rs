@@ -2,7 +2,8 @@
 //! then requires some run to use each of them. This prevents vacuous results, where a property
 //! holds only because the mechanism never ran.
 //!
-//! [`Mechanism`] is released and cannot grow. A new mechanism goes into `condition.rs`.
+//! A new variant of [`Mechanism`] would break the released API. Add a new mechanism to
+//! `condition.rs` instead.
 //!
 //! Faults and other actions of the environment are not mechanisms. They are `Kind`s of action
 //! (`scenario/kind.rs`).

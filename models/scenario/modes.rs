@@ -1,14 +1,16 @@
-//! The switches of `[faults]`. [`Fault`](super::Fault) is released and cannot grow, so a new fault is a
-//! mode: it changes what a fault of an existing kind does, and spends that kind's budget.
+//! Fault modes: the on/off switches of `[faults]`. A mode changes what an existing kind of fault
+//! does, and uses the budget of that kind. New faults are added as modes, because a new variant of
+//! [`Fault`](super::Fault) would break the released API.
 //!
-//! Two modes are stored in released fields of [`Faults`]. Only this file knows that `unnoticed` also
-//! stores `disk-check`.
+//! Two modes are stored in older public fields of [`Faults`]: `skewed-clocks` in `skewed_clocks`,
+//! and `disk-check` in `unnoticed`. Only this file should rely on that second use of `unnoticed`.
 
 use super::{Fault, Faults};
 use dynamo_protocol::named;
 
 named! {
-    /// A key of `[faults]` that is `on` or `off`. The text of each variant is printed with the bounds.
+    /// A key of `[faults]` that is `on` or `off`. The doc comment of each variant is also program
+    /// output: a verdict prints it when it lists the faults that were checked.
     #[non_exhaustive]
     pub enum FaultMode: "fault mode" {
         /// a restarted node checks its disk
@@ -23,13 +25,15 @@ named! {
 }
 
 impl FaultMode {
-    /// The clause that describes this mode in the bounds of a verdict.
+    /// Returns a short description of this mode, which a verdict prints among the faults that were
+    /// checked.
     pub fn meaning(self) -> &'static str {
         FaultMode::NAMES[self as usize].1
     }
 }
 
-// `has` and `switch` find the released fields at these two places. Add a new mode at the end.
+// `has` and `switch` assume that modes 0 and 1 are the two that `Faults` stores in public fields.
+// So add a new mode at the end of the enum.
 const _: () = assert!(FaultMode::DiskCheck as u8 == 0 && FaultMode::SkewedClocks as u8 == 1);
 
 impl Faults {
@@ -46,7 +50,8 @@ impl Faults {
     }
 
     pub(crate) fn switch(&mut self, mode: FaultMode, is_on: bool) {
-        // Without a lost answer, this mode would do nothing.
+        // A late put is a put whose client got no answer. So allow one lost answer, or this mode
+        // would have no effect.
         if mode == FaultMode::LatePuts && is_on && self[Fault::LostAnswer] == 0 {
             self.budgets[Fault::LostAnswer] = 1;
             self.total = self.total.map(|total| total + 1);
@@ -58,7 +63,8 @@ impl Faults {
         }
     }
 
-    /// The modes that are on, without one that `restored-disks` implies.
+    /// Returns the modes that are on. It omits `disk-check` if that mode is on only as a part of
+    /// `restored-disks = "unnoticed"`.
     pub fn modes(self) -> impl Iterator<Item = FaultMode> {
         let is_implied = move |mode| mode == FaultMode::DiskCheck && self.restored_disks;
         FaultMode::ALL.iter().copied().filter(move |&mode| self.has(mode) && !is_implied(mode))

@@ -1,4 +1,8 @@
-//! What the clients see of a run, in the notation `c0.1 = stored, c1.1 = v1|v3`.
+//! Outcomes: the answers that the clients get in a run.
+//!
+//! In the notation `c0.1 = stored, c1.1 = v1|v3`, client 0's first request succeeded, and client
+//! 1's first request returned the siblings `v1` and `v3`. A *line* is one such outcome in the
+//! `[outcomes]` table of a scenario.
 
 use super::{NodeCondition, Op, Problem, Scenario, Step, Versioning};
 use dynamo_judge::small::Puts;
@@ -32,7 +36,8 @@ const INVENTED: &str = "invented";
 
 const FAILURES: [Ending; 3] = [Ending::Refused, Ending::TimedOut, Ending::Unanswered];
 
-/// How a line compares an answer with an [`Ending`].
+/// The operator (`!=`, `=` or `has`) with which a line of `[outcomes]` compares a request's answer
+/// with an [`Ending`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Relation {
     IsNot,
@@ -43,7 +48,8 @@ pub(crate) enum Relation {
 const RELATIONS: [(Relation, &str); 3] =
     [(Relation::IsNot, "!="), (Relation::Is, "="), (Relation::Has, " has ")];
 
-/// One comparison of a line, such as `c0.2 has v1`.
+/// One comparison in a line of `[outcomes]`, such as `c0.2 has v1`. It holds the request (as the
+/// indexes of client and step), the operator, and the answer to compare with.
 pub(crate) type Test = ((usize, usize), Relation, Ending);
 
 impl Relation {
@@ -60,14 +66,15 @@ impl Relation {
     }
 }
 
-/// The answers to some requests of a scenario, or to all.
+/// The answers that the clients get to some or all requests of a scenario.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub struct ClientOutcome {
-    /// By the indexes of the client and of its step.
+    /// The answer to each request. The map's key is the index of the client and the index of its
+    /// step.
     #[doc(hidden)]
     pub endings: BTreeMap<(usize, usize), Ending>,
-    /// The comparisons other than `=`.
+    /// The comparisons that use `!=` or `has`. Those that use `=` are in `endings`.
     others: BTreeSet<Test>,
     /// The conditions that the nodes must meet in a state with these answers.
     pub(crate) conditions: Vec<NodeCondition>,
@@ -115,12 +122,14 @@ impl ClientOutcome {
         Ok(ClientOutcome { endings, others, conditions })
     }
 
-    /// Whether this outcome has all answers of `part`. Conditions such as `split` are not compared.
+    /// Whether the answers in this outcome satisfy every comparison in `part`. Conditions on the
+    /// nodes, such as `split`, are ignored.
     pub fn includes(&self, part: &ClientOutcome) -> bool {
         part.tests().all(|it| self.passes(it) == Some(true))
     }
 
-    /// `None` until the request has ended.
+    /// Evaluates one comparison on the answers in this outcome. Returns `None` if the request has
+    /// not ended yet.
     fn passes(&self, (request, relation, named): Test) -> Option<bool> {
         self.endings.get(&request).map(|answer| relation.holds(*answer, named))
     }
@@ -135,17 +144,20 @@ impl ClientOutcome {
     }
 }
 
-/// Whether no run with the answers `so_far` fits `line`. An answer never changes.
+/// Whether one of the answers `so_far` already fails a comparison in `line`. Answers never change,
+/// so no continuation of the run can then match `line`.
 pub fn contradicts(so_far: &ClientOutcome, line: &ClientOutcome) -> bool {
     line.tests().any(|it| so_far.passes(it) == Some(false))
 }
 
-/// Whether `line` names a kind of failure.
+/// Whether `line` names a specific kind of failure (`refused`, `timed-out` or `unanswered`), and
+/// not just `failed`.
 pub fn tells_failures_apart(line: &ClientOutcome) -> bool {
     line.tests().any(|it| FAILURES.contains(&it.2))
 }
 
-/// `line`, but each get may return further siblings.
+/// Returns a weaker form of `line`, in which each get may return more siblings than `line` names.
+/// For example, `c0.2 = v1` becomes `c0.2 has v1`.
 pub fn widened(line: &ClientOutcome) -> ClientOutcome {
     let mut wider = line.clone();
     for (request, ending) in line.endings.iter().filter(|it| matches!(it.1, Ending::Values(..))) {
@@ -155,7 +167,7 @@ pub fn widened(line: &ClientOutcome) -> ClientOutcome {
     wider
 }
 
-/// Whether `line` says anything about this client and step.
+/// Whether `line` has a comparison for `request`, which is given as the indexes of client and step.
 pub fn names_request(line: &ClientOutcome, request: (usize, usize)) -> bool {
     line.tests().any(|it| it.0 == request)
 }
@@ -165,7 +177,7 @@ pub fn conditions_of(line: &ClientOutcome) -> &[NodeCondition] {
     &line.conditions
 }
 
-/// `line` as a clause, such as `the get c0.2 finds nothing`.
+/// Describes `line` in English, such as `the get c0.2 finds nothing`.
 pub fn in_words(line: &ClientOutcome, scenario: &Scenario) -> String {
     let mut parts = Vec::new();
     for (request, relation, ending) in BTreeSet::from_iter(line.tests()) {
@@ -209,7 +221,9 @@ fn request(wanted: &str, scenario: &Scenario) -> Result<(usize, usize), Problem>
     })
 }
 
-/// A word that is no answer is a mistake of spelling. The error must not read like a verdict.
+/// Fails if `text` contains a word that is not a known answer, a value or a cart item. Such a word
+/// is probably a typo. It gets its own error, because the general error ("cannot end in ...") would
+/// look like a verdict of the checker.
 fn refuse_unknown_words(text: &str, step: &Step, scenario: &Scenario) -> Result<(), Problem> {
     let answers =
         ["stored", "none", "not found", "failed", "quorum unavailable", "deleted", INVENTED];

@@ -42,7 +42,7 @@ pub(super) const ROOT_KEYS: &[&str] = &[
     "expect",
 ];
 
-/// The title of a file that has none.
+/// The default title, for a scenario file that does not set one.
 pub const UNTITLED: &str = "Untitled";
 
 const CLIENT_KEYS: &[&str] = &["steps"];
@@ -182,7 +182,9 @@ fn cluster<'t>(
         }
     };
     let cluster = Cluster { nodes, settings, policy: policy(root, above)? };
-    // `clocks` and `[past]` have a value for each node, and are read before a large cluster is made smaller.
+    // A cluster above `MAX_NODES` is normally reduced later, so its size is not checked here. But
+    // `clocks` and `[past]` have a value for each node, and are parsed before that reduction. With
+    // them, the size limit applies at once.
     let has_clocks = root.table("[search]")?.is_some_and(|it| it.get("clocks").is_some());
     if nodes <= MAX_NODES || has_clocks || root.get("past").is_some() {
         cluster.check().map_err(|problem| table.problem(problem))?;
@@ -305,7 +307,8 @@ named! {
 
 fn faults(root: &Table<'_>, cluster: &Cluster) -> Result<Faults, ScenarioError> {
     let Some(table) = root.table("[faults]")? else { return Ok(Faults::default()) };
-    // The nearest key to `zone-down` is `zone-loss`, which asks something else.
+    // Give a special error for keys such as `zone-down`. The usual error would suggest the most
+    // similar key, `zone-loss`, which means something else.
     let mut keys = table.entries().into_iter().map(|it| it.0);
     if let Some(key) = keys.find(|it| *it != "down" && it.contains("down")) {
         let help = "write `down = \"east\"` for a zone, or `down = 2` for any two nodes";

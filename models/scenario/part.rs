@@ -71,8 +71,9 @@ impl Scenario {
         steps.chain(others).collect()
     }
 
-    /// The scenario without some parts. It no longer expects any refutation, because that may need them.
-    /// A property that should hold still should, unless a client or a step is removed.
+    /// Returns a copy of the scenario without `parts`. The copy drops each expected `refuted`
+    /// verdict, because the counterexample may need a removed part. It keeps each expected `holds`,
+    /// unless a client or a step is removed.
     #[doc(hidden)]
     pub fn without(&self, parts: &[Part]) -> Result<Scenario, Problem> {
         let mut smaller = Scenario { reaches: Vec::new(), ..self.clone() };
@@ -126,7 +127,8 @@ impl Scenario {
         if smaller.clients.is_empty() {
             return Err(Problem::new("no client has a step left", "leave out fewer of them"));
         }
-        // Outcomes name requests and values by their positions.
+        // `after` clauses and `[outcomes]` refer to requests by position, so removing a step makes
+        // them wrong. Fail if there is an `after` clause, and otherwise drop the outcomes.
         if !smaller.clients.iter().map(Vec::len).eq(self.clients.iter().map(Vec::len)) {
             if let Some(what) = super::scope::obstacles(self).to_removing_steps {
                 return Err(Problem::new(
@@ -145,7 +147,8 @@ impl Feature {
         let (cluster, down) = (&scenario.cluster, Down::of(&scenario.faults));
         let mut steps = scenario.clients.iter().flatten();
         let is_there = match self {
-            // The fixed contact could be down, and then its requests would all fail.
+            // Do not send requests to fixed nodes if some nodes are down. The chosen node could be
+            // one of them, and then all requests to it would fail.
             Feature::AnyContact if !down.is_none() => false,
             Feature::AnyContact => cluster.nodes > 1 && steps.any(|step| step.contact.is_none()),
             Feature::Node => {

@@ -1,14 +1,18 @@
-//! The premises of a line of `[outcomes]`. If no run has one of them, a `never` says nothing.
+//! Derives the *premises* of a line of `[outcomes]`: the answers that must be possible for the line
+//! to be a meaningful question. If one of the premises occurs in no run, the verdict `never` is
+//! vacuous. For example, a get never misses an acknowledged put if no put is ever acknowledged.
 
 use super::Scenario;
 use super::outcome::{ClientOutcome, Ending, Relation, Test, names_request};
 
-/// The premises of `line`: one for each request, and then all of them together.
+/// Returns the premises of `line`: first one for each request, and then their combination.
 ///
-/// A line that names results of gets asks about the last of these results. All else must happen
-/// first: each get succeeds, the earlier ones find their values, and the other requests end as the
-/// line says. Any other line asks about failures. Its premises are the successes that it names,
-/// unless it names nothing else.
+/// If the line names results of gets, it is a question about the last of these results. Everything
+/// else in the line is then a premise: each get succeeds, the earlier gets find their values, and
+/// the other requests end as the line says.
+///
+/// Any other line is a question about failures. Its premises are the successes that it names,
+/// unless the whole line is a single success.
 pub fn premises(line: &ClientOutcome, scenario: &Scenario) -> Vec<ClientOutcome> {
     let is_result = |it| matches!(it, Ending::None | Ending::Values(..) | Ending::Invented(..));
     let last_get = line.tests().filter(|it| is_result(it.2)).map(|it| it.0).max();
@@ -19,7 +23,8 @@ pub fn premises(line: &ClientOutcome, scenario: &Scenario) -> Vec<ClientOutcome>
         if !is_result(ending) {
             tests.extend((last_get.is_some() || (is_success && names_more)).then_some(test));
         } else if relation == Relation::IsNot {
-            // A get that fails passes this test, so it needs no success.
+            // A comparison such as `c0.2 != v1` is also true if the get fails. So the success of
+            // this get is not a premise.
         } else if ending != Ending::None && Some(request) != last_get {
             tests.push(test);
         } else {
@@ -36,8 +41,8 @@ pub fn premises(line: &ClientOutcome, scenario: &Scenario) -> Vec<ClientOutcome>
     all
 }
 
-/// A success of the put of each value that a get of `line` returns, unless the line or the `[past]`
-/// says how that put ends.
+/// Returns the premise "this put is stored" for each put whose value a get in `line` returns. Skips
+/// a put if `line` or the `[past]` table already says how it ends.
 fn writes_of_values(line: &ClientOutcome, scenario: &Scenario) -> Vec<Test> {
     let mut tests = Vec::new();
     for (number, put) in scenario.puts().iter().enumerate() {

@@ -7,7 +7,9 @@ impl Scenario {
     /// Returns the reason why the proofs in `models/proofs/` do not cover this scenario. Returns
     /// `None` if they cover it.
     pub fn outside_the_proof(&self) -> Option<Outside> {
-        // The models of changes allow weak levels, but promise less for such requests.
+        // A scenario with `[membership]` is covered by the models of layout changes. These models
+        // also allow consistency levels below R or W, although they guarantee less for such
+        // requests.
         let is_of_changes =
             |it| self.membership.is_some() && matches!(it, Outside::LayoutChange | Outside::Levels);
         Outside::ALL.iter().copied().find(|it| !is_of_changes(*it) && self.has(*it))

@@ -1,18 +1,25 @@
-//! Words of a file that mean something else in other stores, or that the scenario has replaced. Each gets a line beside the answer.
+//! Builds the remarks that are printed beside a verdict, to prevent misunderstandings.
+//!
+//! A remark is added if the scenario file uses a term that means something else in other stores,
+//! such as `handoff` in Cassandra. One is also added if the checker has replaced a part of the
+//! file, such as a large cluster by a smaller one.
 
 use super::table::Table;
 use super::{Scenario, ScenarioError};
 use std::hash::{Hash, Hasher};
 
-/// The words of this kind that a file uses. They change no run, so all values are equal.
+/// Details of how the user wrote the scenario, which the remarks need. They do not change any run,
+/// so `==` and `Hash` ignore them.
 #[derive(Clone, Copy, Debug, Default, Eq)]
 pub(crate) struct Spelled {
     has_handoff: bool,
     has_local_one: bool,
     has_chosen_clients: bool,
-    /// The whole cluster, if the scenario's nodes stand for more.
+    /// The nodes of the whole cluster, if it was reduced to a smaller one (see `large.rs`).
+    /// Otherwise empty.
     pub(super) members: &'static [super::large::Member],
-    /// The number of nodes to keep if more can matter. Without it, such a scenario is refused.
+    /// The number of nodes to keep as a sample, if a large cluster cannot be reduced safely. With
+    /// `None`, such a scenario is refused.
     pub(super) sample_size: Option<u8>,
 }
 
@@ -41,7 +48,8 @@ pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), Scen
     Ok(())
 }
 
-/// Records that a flag has named `handoff`.
+/// Records that the user has set `handoff` with a command-line flag. The remark about `handoff`
+/// appears only if the user has named that setting.
 pub(crate) fn name_handoff(scenario: &mut Scenario) {
     scenario.faults.zones.scope.spelled.has_handoff = true;
 }
@@ -51,7 +59,8 @@ pub(crate) fn mark_chosen_clients(scenario: &mut Scenario) {
     scenario.faults.zones.scope.spelled.has_chosen_clients = true;
 }
 
-/// See [`mark_chosen_clients`].
+/// Whether the command, and not the user, has chosen the scenario's clients.
+/// [`mark_chosen_clients`] sets this.
 pub fn has_chosen_clients(scenario: &Scenario) -> bool {
     scenario.faults.zones.scope.spelled.has_chosen_clients
 }
@@ -62,12 +71,15 @@ fn is_handoff_misleading(scenario: &Scenario) -> bool {
         && !super::faults::is_calm(&scenario.faults)
 }
 
-/// Whether a printed file must omit `handoff`, because it would gain a remark that `scenario` lacks.
+/// Whether to omit `handoff` when `scenario` is printed as a file. If the user did not write that
+/// key, a check of the printed file could show a remark about it that `scenario` itself does not
+/// get.
 pub(super) fn omits_handoff(scenario: &Scenario) -> bool {
     !scenario.faults.zones.scope.spelled.has_handoff && is_handoff_misleading(scenario)
 }
 
-/// One sentence for each such word.
+/// Returns the remarks to print beside the verdicts of `scenario`. They warn of a reduced cluster,
+/// of similar zone names, and of settings that mean something else in Cassandra.
 pub fn remarks(scenario: &Scenario) -> Vec<String> {
     let Spelled { has_handoff, has_local_one, members, .. } = scenario.faults.zones.scope.spelled;
     let mut all = Vec::from_iter(super::large::remark(scenario));

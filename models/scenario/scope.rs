@@ -1,7 +1,9 @@
-//! The `[search]` table, which limits the runs that a check covers.
+//! The `[search]` table, which limits the runs that a check covers. `Scope` stores this table, and
+//! other newer parts of a scenario.
 //!
-//! [`Scenario`] and its tables are released with public fields only, so they cannot get a new one.
-//! The values are therefore stored in a private field of `faults.zones`. Methods hide it from other crates.
+//! [`Scenario`] and its tables have only public fields, so a new field would break the released
+//! API. `Scope` is therefore stored in a private field of `faults.zones`. Other crates reach it
+//! only through methods.
 
 use super::claims::{Claims, OPEN};
 use super::clocks::{self, Clocks};
@@ -24,14 +26,16 @@ pub(crate) struct Scope {
     pub(super) waits: super::after::Waits,
     pub(super) down: super::down::Down,
     pub(super) spelled: super::remarks::Spelled,
-    /// One bit for each property that `[expect]` asks with a question mark.
+    /// The properties whose expected verdict in `[expect]` is `"?"`, with one bit for each
+    /// property.
     pub(super) open: u32,
-    /// One bit for each mode of `modes.rs`.
+    /// The fault modes that are on (see `modes.rs`), with one bit for each mode.
     pub(super) modes: u32,
 }
 
 named! {
-    /// The values of the key `keys`.
+    /// The values of `keys` in `[search]`. They say whether a check tries every placement of a key
+    /// on the ring, or only the position that the key's name hashes to.
     pub enum Keys: "choice" {
         Anywhere = "anywhere",
         Pinned = "pinned",
@@ -39,35 +43,41 @@ named! {
 }
 
 named! {
-    /// The values of the key `numbering`.
+    /// The values of `numbering` in `[search]`. `old` numbers the nodes as earlier releases did, so
+    /// that their traces still replay.
     pub enum Numbering: "numbering" {
         Ring = "ring",
         Old = "old",
     }
 }
 
-/// For each shortcut, the part of a scenario's `Scope` that rules it out, as a noun phrase.
+/// Says which shortcuts of the checker a scenario rules out. Each field names the feature of the
+/// scenario that prevents one shortcut, for use in messages. `None` means that nothing in `Scope`
+/// prevents it.
 pub struct Obstacles {
-    /// The over-approximating model.
+    /// The feature that prevents a search of the abstraction, the over-approximating model.
     pub to_abstraction: Option<&'static str>,
-    /// The symmetry between equal clients.
+    /// The feature that prevents the symmetry reduction between identical clients.
     pub to_symmetry: Option<&'static str>,
-    /// Stateright's plain `ActorModel` of nodes and clients.
+    /// The feature that prevents the use of Stateright's plain `ActorModel` of nodes and clients.
     pub to_plain_actors: Option<&'static str>,
-    /// A smaller scenario without some of the clients' steps.
+    /// The feature that prevents shrinking the scenario by removing steps of its clients.
     pub to_removing_steps: Option<&'static str>,
 }
 
-/// The pattern has no `..`, so a new field does not compile until it is judged here.
+/// Returns the features of `scenario` that rule out shortcuts of the checker.
+///
+/// The pattern below lists every field of `Scope` on purpose. A new field then causes a compile
+/// error, so its author must decide which shortcuts it rules out.
 pub fn obstacles(scenario: &Scenario) -> Obstacles {
     let Scope {
-        // A bound has its own searches.
+        // A bound on delays prevents nothing here, because it uses separate searches.
         delays: _,
-        // These choose among models, and change no step.
+        // These fields only select which models are searched. They do not change what a step does.
         keys: _,
         clocks: _,
         has_old_numbering: _,
-        // An outcome has its own model, without symmetry.
+        // An outcome is searched in a separate model, which never uses symmetry.
         claims: _,
         // These change only the output.
         spelled: _,
@@ -110,7 +120,9 @@ pub fn try_keys_anywhere(scenario: &mut Scenario) {
     scenario.faults.zones.scope.keys = Some(Keys::Anywhere);
 }
 
-/// Gives each property without an expected verdict a question mark, if a printed file would lose it.
+/// Marks each property that has no expected verdict with `"?"`, so that it is printed in
+/// `[expect]`. Does this only if printing and parsing the scenario would otherwise change its list
+/// of properties.
 pub fn ask_openly(scenario: &mut Scenario) {
     let printed = Scenario::parse(&scenario.to_bare_toml(), "--print");
     if printed.is_ok_and(|it| it.expect != scenario.expect) {
@@ -120,7 +132,8 @@ pub fn ask_openly(scenario: &mut Scenario) {
     }
 }
 
-/// A [`Scope`] must be `Copy`. So each distinct list in it lives as long as the process.
+/// Returns `list` as a static slice, so that [`Scope`] can hold it and still be `Copy`. The memory
+/// is never freed. `all` remembers the earlier lists, so each distinct list is leaked only once.
 pub(super) fn interned<T: Ord>(all: &Mutex<BTreeSet<&'static [T]>>, list: Vec<T>) -> &'static [T] {
     let mut all = all.lock().expect("no thread panics here");
     let list = all.get(&list[..]).copied().unwrap_or_else(|| list.leak());
@@ -170,8 +183,9 @@ impl Scenario {
         &mut self.faults.zones.scope.claims
     }
 
-    /// The most delays in a run, if the scenario bounds them. A delay is a late message, or a
-    /// background round out of turn.
+    /// Returns the maximum number of delays in a run, if the scenario sets one. A delay is a
+    /// deviation from the default schedule, such as a late message, or background work that starts
+    /// out of order. See "The bound on delays" in `docs/search.md`.
     pub fn delays(&self) -> Option<u8> {
         self.faults.zones.scope.delays
     }
@@ -189,7 +203,8 @@ impl Scenario {
         self.faults.zones.scope.keys == Some(Keys::Pinned)
     }
 
-    /// The only skew that is tried, if the scenario names one.
+    /// Returns the number of ticks by which each node's clock is ahead, if `[search]` sets
+    /// `clocks`. A check then tries only this clock skew.
     #[doc(hidden)]
     pub fn clocks(&self) -> Option<&[u8]> {
         self.faults.zones.scope.clocks.as_ref().map(|all| &all[..self.cluster.nodes.into()])
@@ -200,8 +215,9 @@ impl Scenario {
         self
     }
 
-    /// Whether the nodes are numbered as up to the release 426f05fb, where the owners of a few keys
-    /// were not n0, n1 and so on.
+    /// Whether the nodes are numbered as in releases up to 426f05fb, so that traces of those
+    /// releases still replay. With that numbering, the owners of a few keys are not n0, n1 and so
+    /// on.
     #[doc(hidden)]
     pub fn has_old_numbering(&self) -> bool {
         self.faults.zones.scope.has_old_numbering

@@ -82,7 +82,8 @@ impl FromStr for SetupStep {
     }
 }
 
-/// The usual spelling of a word: `crash` for `kill`, and `0-1` for `c0-n1`.
+/// Converts one word of a setup step to its standard spelling. For example, `kill` becomes `crash`,
+/// and `c0-n1` becomes `0-1`. `letter` is the prefix to remove from numbers, in addition to `n`.
 fn usual(word: &str, letter: char) -> String {
     match word {
         "kill" | "stop" => "crash".into(),

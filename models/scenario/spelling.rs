@@ -1,15 +1,17 @@
-//! Rewrites the ordinary spellings of a file into the one that the parser reads: capitals, `_` for `-`,
-//! `true` for `"on"`, and numbers in quotes. Every value keeps its position, for errors.
+//! Normalises the spelling of a scenario file before it is parsed. Users may write capital letters,
+//! `_` for `-`, `true` for `"on"`, and numbers in quotes. Each value keeps its position in the
+//! file, so that error messages point to the right line.
 
 use super::FaultMode;
 pub(super) use dynamo_protocol::internal::plain;
 use dynamo_text::internal::{self, normalise_setting, switch};
 use toml::de::{DeTable, DeValue};
 
-/// The keys outside `[cluster]` whose texts are the user's own.
+/// The keys outside `[cluster]` whose values are free text, and must not be normalised.
 const VERBATIM: [&str; 3] = ["title", "note", "zone-loss"];
 
-/// The keys outside `[cluster]` that take `on` or `off`, beside the modes of faults.
+/// The keys outside `[cluster]` that take `on` or `off`, and so also accept `true` and `false`. The
+/// keys of `FaultMode` do too, but are not listed here.
 const SWITCHES: [&str; 3] = ["restored-disks", "tombstones", "hints"];
 
 pub(super) fn normalise(table: &mut DeTable<'_>) {
@@ -28,7 +30,8 @@ fn normalise_value(key: &str, value: &mut DeValue<'_>) {
     }
 }
 
-/// Keys and the items of a cart keep their capitals.
+/// Normalises the spelling of a client's step. The names of keys and of cart items stay unchanged,
+/// because they are case-sensitive.
 fn step(text: &str) -> String {
     let mut words = Vec::new();
     for (place, word) in text.split_whitespace().enumerate() {

@@ -109,7 +109,8 @@ impl FromStr for Step {
     }
 }
 
-/// Removes the `n` with which traces name a node.
+/// Converts a node's name as traces print it, such as `n2`, to its number, `2`. Returns any other
+/// word unchanged.
 pub(super) fn node_number(word: &str) -> &str {
     word.strip_prefix('n').filter(|it| it.parse::<u8>().is_ok()).unwrap_or(word)
 }

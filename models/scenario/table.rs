@@ -16,7 +16,8 @@ pub(super) type Located<'t> = Spanned<DeValue<'t>>;
 pub(super) struct Source<'t> {
     pub(super) file: &'t str,
     pub(super) text: &'t str,
-    /// Each place in a file with its keys, to tell where a misplaced key belongs.
+    /// The sections of a file, each with the keys that it allows. The error for a misplaced key
+    /// uses this list to name the right section.
     pub(super) schema: &'t [(&'t str, &'t [&'t str])],
 }
 

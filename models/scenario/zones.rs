@@ -19,7 +19,9 @@ pub struct ZoneFaults {
     pub cuts: bool,
     /// If set, only one zone loses disks. The value is the index of that zone's first node.
     pub(crate) lost: Option<u8>,
-    /// Not about zones: `scope.rs` says why it is here.
+    /// Newer parts of the scenario, such as `[search]`, that have nothing to do with zones. They
+    /// are stored here because a new field in `Scenario` would break the released API (see
+    /// `scope.rs`).
     pub(crate) scope: super::scope::Scope,
 }
 

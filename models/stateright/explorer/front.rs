@@ -31,7 +31,8 @@ pub(crate) trait Corrections: Sync {
         String::new()
     }
 
-    /// The JSON for a `url` that Stateright does not serve.
+    /// Returns the JSON response for a `url` that the proxy answers itself, because Stateright's
+    /// server does not know it. Returns `None` for any other URL.
     fn answer(&self, _url: &str) -> Option<Value> {
         None
     }
