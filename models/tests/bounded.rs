@@ -1,4 +1,5 @@
-//! Tests the searches with a bound on delays against the full model.
+//! Tests the searches that bound the number of delays (such as late messages) in a run, by
+//! comparing them with the full, unbounded model.
 
 use crate::verdicts::scenario;
 use crate::{SCENARIOS, named, suite_up_to, thinned};
@@ -11,17 +12,18 @@ use dynamo_models::search::{Limits, Marks, Space};
 use dynamo_models::trace::model_for;
 use std::collections::BTreeSet;
 
-/// What the runs within a bound reach.
+/// A summary of all states that the runs within a bound on delays can reach.
 #[derive(Default)]
 struct Reached {
-    /// The clients' histories.
+    /// The fingerprints of the histories that the clients can see.
     outcomes: BTreeSet<u64>,
-    /// The states of all nodes together.
+    /// The fingerprints of the combined state of all nodes.
     clusters: BTreeSet<u64>,
     violated: Violated,
 }
 
-/// Takes each step within `bound` in the plain, full model too, and compares the states.
+/// Explores all runs within `bound`. Repeats each step in the full, unpacked model, and asserts
+/// that the step is possible there and leads to the same state.
 fn follow(model: &ClusterModel, bound: Bound) -> Reached {
     let (packed, mut reached) = (model.packed(), Reached::default());
     let space = Bounded::new(&packed, bound);
@@ -58,7 +60,8 @@ fn each_bounded_run_is_a_run_of_the_full_model() {
         let model = ClusterModel::new(&scenario).unwrap();
         for bound in [Bound::Delays(1), Bound::Late(0), Bound::LateInTurns(1)] {
             let violated = follow(&model, bound).violated;
-            // The search does not store forced steps, but must see their violations.
+            // The bounded search does not store the states inside a chain of steps that have no
+            // alternative. It must still report the violations in those states.
             for property in model.asked().filter(|it| !it.is_about_continuations()) {
                 assert_eq!(
                     counterexample(&model, property, bound),
@@ -139,7 +142,8 @@ fn the_two_bounds_miss_only_wrong_answers_of_a_cluster_that_stands_still() {
         ];
         !bounds.into_iter().any(|bound| counterexample(&model, *property, bound))
     });
-    // The rest needs many late messages at once, or heartbeats. The selected orders find it.
+    // The few counterexamples that these bounds miss need many late messages at once, or missed
+    // heartbeats. A different search, which tries selected message orders, finds them.
     assert!((1..10).contains(&known.len()), "{} are missed", known.len());
     for (name, scenario, property) in known {
         assert!(scenario.membership.is_none() && !scenario.cluster.reap, "{name}: {property}");

@@ -1,4 +1,5 @@
-//! The actors under a bound on delays, with outcomes, and with a user's properties in the loop.
+//! Tests the encoding of the cluster as Stateright actors: with a bound on delays, with
+//! `[outcomes]`, and with properties that a user defines.
 
 use crate::{named, suite_up_to};
 use dynamo_models::check::internal::searches;
@@ -51,7 +52,9 @@ fn stateright_counts_the_states_of_the_bounded_cluster_model() {
         ours
     });
     assert!(counts[0] < counts[1], "{counts:?}");
-    // A model that kept the bound would end far below this limit.
+    // `ActorCluster::of` must ignore the scenario's bound on delays. To save time, stop at twice
+    // the size of the bounded model. A model that wrongly kept the bound would end well before
+    // that.
     let states = (!crate::is_thorough()).then_some(2 * counts[1]);
     let limits = Limits { states, threads: 1.try_into().ok(), ..Limits::default() };
     let unbounded = |more| count(ActorCluster::of(&join(more)).unwrap(), limits);

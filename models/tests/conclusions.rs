@@ -1,4 +1,5 @@
-//! The limits of a verdict, and the runs of a user's variant.
+//! Tests the conclusions that a check reports: the caveats that limit a verdict, and the runs that
+//! it finds for a user's own variant of the protocol.
 
 use crate::verdicts::scenario;
 use dynamo_models::check::internal::{
@@ -101,7 +102,8 @@ fn the_bound_with_heartbeats_rises_while_it_is_cheap() {
 fn a_run_for_one_goal_decides_another() {
     let rest = "[expect] read-your-writes='refuted' no-lost-write='holds' [outcomes] 'c0.2=v1,c0.3=v1,c0.4=none'='possible' 'c0.4=none'='possible'";
     let asked = scenario("", "nodes=3 n=3 r=1 w=1", "put k,get k,get k,get k", rest);
-    // The check is interrupted as soon as the first line has its run.
+    // Interrupt the check as soon as it has found a run for the first line of `[outcomes]`. That
+    // same run must then decide the other goals.
     static STOP: AtomicBool = AtomicBool::new(false);
     let check = Check::new(&asked).limits(Limits { stop: Some(&STOP), ..Limits::default() });
     let check = with_status(check, |known| STOP.store(!known()[0].is_open, Ordering::Relaxed));

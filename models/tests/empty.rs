@@ -1,4 +1,6 @@
-//! A report says no more than its searches have shown.
+//! Tests that a report claims no more than its searches have shown. In particular, it must flag an
+//! *empty* (vacuous) verdict: a property that holds only because no run exercises it. A run that
+//! does exercise the property is called a *witness*.
 
 use dynamo_models::check::{Outcome, Refinement, Report, check};
 use dynamo_models::scenario::{Property, Scenario};
@@ -111,7 +113,8 @@ fn a_holds_names_what_real_nodes_do_beyond_it() {
             .iter()
             .all(|it| gaps("faults.crashes = 1").contains(it))
     );
-    // The coarse form covers missed heartbeats, but not with the check of the disk.
+    // Without `disk-check`, the coarse abstraction (`docs/search.md`) covers missed heartbeats, so
+    // the report need not suggest `suspicions`. With `disk-check` it does not cover them.
     assert!(!gaps("faults.crashes = 1").contains("suspicions"));
     let checking = gaps("faults = { crashes = 1, disk-check = 'on' }");
     assert!(checking.contains("suspicions = 1") && !checking.contains("disk"));
@@ -146,7 +149,8 @@ fn a_never_needs_the_answers_that_it_builds_on() {
             "c0.1 != refused, c0.2 = failed",
             "the put c0.1 is not refused",
         ),
-        // These ask whether a request can fail or succeed, so "never" is their answer.
+        // These two lines ask directly whether a request can succeed or fail. So `never` is a real
+        // answer, and is not vacuous.
         (["put a w=all", "get a"], down, "c0.1 = stored", ""),
         (["put a", "get a"], "", "c0.1 = stored, c0.2 = failed", ""),
     ] {

@@ -6,7 +6,8 @@ use dynamo_models::scenario::Scenario;
 use dynamo_models::stateright::{ActorCluster, Explorer, Snapshot};
 use dynamo_models::trace::Lasso;
 
-/// A put needs one of two nodes, and a message may be lost.
+/// Builds a scenario with two nodes, one put with W=1, and at most one lost message. So the second
+/// node may miss the put.
 fn lossy(anti_entropy: &str, rest: &str) -> Scenario {
     let text = format!(
         "format = 1\ncluster = {{ nodes = 2, n = 2, r = 1, w = 1, quorum = 'strict', read-repair = 'off', \

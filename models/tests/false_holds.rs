@@ -1,4 +1,4 @@
-//! Questions that are easy to answer with a false "holds".
+//! Tests scenarios in which the checker could easily report `holds` for a property that is false.
 
 use dynamo_judge::clients::{Judge, Verdict};
 use dynamo_models::check::{Check, Gap, Status};
@@ -15,7 +15,8 @@ use std::collections::BTreeMap;
 const PAIR: &str = "nodes = 2, n = 2, r = 1, w = 1, anti-entropy = 'off', read-repair = 'off'";
 const STAMPS: &str = "versioning = 'last-writer-wins'";
 
-/// `clients` has a `;` between two clients, and a `,` between two steps.
+/// Builds a scenario from short texts. In `clients`, `;` separates the clients, and `,` separates
+/// the steps of one client.
 pub(crate) fn scenario(cluster: &str, clients: &str, rest: &str) -> Scenario {
     let client = |steps: &str| format!("{{ steps = {:?} }}, ", Vec::from_iter(steps.split(", ")));
     let clients = String::from_iter(clients.split("; ").map(client));
@@ -24,7 +25,8 @@ pub(crate) fn scenario(cluster: &str, clients: &str, rest: &str) -> Scenario {
     Scenario::parse(&text, "a test").unwrap()
 }
 
-/// The reason for which `property` is refuted. Its counterexample must replay from a file.
+/// Checks `property`, and returns the reason why it is refuted, or `None` if it holds. Also asserts
+/// that the counterexample replays from a trace file.
 fn refutation(mut scenario: Scenario, property: Property) -> Option<String> {
     scenario.expect = vec![(property, None)];
     let finding = Check::new(&scenario).run().unwrap().finding(property.name()).unwrap();
@@ -42,8 +44,9 @@ fn a_removed_tombstone_excuses_not_found_but_no_older_value() {
     }
 }
 
-/// The history checker sees no tombstones, so it cannot tell an old "not found" from a new one. Apart
-/// from that, both must refute the same properties in a run whose requests all succeed.
+/// In random runs whose requests all succeed, the model and the history checker must refute the
+/// same properties. There is one exception. The history checker sees no tombstones, so it cannot
+/// tell a stale "not found" from a current one, and may miss that violation.
 #[test]
 fn the_model_and_the_history_checker_agree_on_deletes() {
     let properties = [Property::ReadYourWrites, Property::MonotonicReads, Property::Regular];
@@ -189,7 +192,8 @@ fn a_premature_timeout_costs_one_delay_in_all() {
 
 #[test]
 fn a_witness_lies_within_the_bound() {
-    // The client repeats its put only while it waits, and then three messages are in flight.
+    // A client repeats its put only while it waits for the answer, and three messages are then in
+    // flight. All three must be late, so a repeated put needs three delays.
     let never = |delays| {
         let rest = format!(
             "faults.repeated-puts = 1\nsearch.delays = {delays}\nexpect.unique-dots = 'holds'"

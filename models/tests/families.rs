@@ -23,7 +23,7 @@ fn they_are_scenario_files_with_every_fault_and_every_guarantee() {
     assert_eq!((faults.len(), properties.len()), (Fault::ALL.len(), Property::ALL.len()));
 }
 
-/// The keys of a scenario that the generator never sets, each with the reason.
+/// The keys of a scenario file that the random generator never varies, each with the reason.
 const NEVER_DRAWN: &[(&[&str], &str)] = &[
     (&["note", "tier", "name"], "it changes no run"),
     (&["schedule", "total", "lasting", "zone-loss", "gossips"], "it only removes runs"),
@@ -90,7 +90,9 @@ fn the_same_seed_gives_the_same_runs_and_they_refute_nothing() {
     }
 }
 
-/// In these runs, a node ends one cleanup in the step in which it hears that the next change skips it.
+/// In the runs of these seeds, a node finishes the cleanup of one layout change, and in the same
+/// step learns that the next change proceeds without it. The refinement check must accept that
+/// step.
 #[test]
 fn a_cleanup_may_end_just_before_a_doubt() {
     for seed in [21_921, 24_245] {
@@ -138,7 +140,9 @@ fn statuses(scenario: &Scenario) -> Vec<Status> {
     crate::verdicts_only(scenario).run().unwrap().findings().map(|finding| finding.status).collect()
 }
 
-/// `dynamo check` gives the pairs only random runs.
+/// A *pair* is a scenario in which one operational event, such as a crash or a join, follows
+/// another. `dynamo check` only samples random runs of the pairs, so this test searches them
+/// systematically.
 #[test]
 fn no_run_of_one_procedure_after_another_loses_a_write() {
     let (changing, mut searched): (Vec<_>, Vec<_>) =
@@ -174,7 +178,9 @@ fn a_pair_finds_the_restored_neighbour_that_vouches_for_a_backup() {
     assert_eq!(statuses(&pair), [Status::Refuted; 2]);
 }
 
-/// Whether a sloppy put with W=N can fail while n1 is dead and the operator gives `order`.
+/// Whether a sloppy put with W=N can fail while n1 is down and the operator gives `order`. In
+/// `order`, `J` stands for a node that joins. `choice` is the value of the policy
+/// `moving-fallback`.
 fn fails_beside_a_dead_node(
     (n, founders, order): (u8, u8, &str),
     level: &str,

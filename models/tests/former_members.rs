@@ -1,4 +1,5 @@
-//! Tests that a former member breaks a property only through a client or a member.
+//! Tests that a node which has left the cluster cannot violate a property by its own state alone.
+//! Its leftover data or work counts only if it reaches a client or a current member.
 
 use crate::verdicts::scenario;
 use dynamo_models::check::Outcome;

@@ -1,4 +1,5 @@
-//! The horizons of refills and of reaping, on the checker's disk.
+//! Tests *horizons* on the model checker's disk. A refill, or a pass that removes tombstones, skips
+//! the keys that were created after it began (its horizon). So it ends even while clients add keys.
 
 use dynamo_fixtures::{PLAIN, ring, sent, write};
 use dynamo_models::cluster_model::Disk;
@@ -20,7 +21,9 @@ struct Owner {
 }
 
 impl Owner {
-    /// The first of `n` owners, with one key in each page and each vote.
+    /// Starts node n0 in a cluster of `n` nodes that own all keys. Batches are so small that each
+    /// refill page and each vote on tombstones has one key. `new_keys` is the value of the policy
+    /// `new-keys`.
     fn new(n: u8, new_keys: &str) -> Owner {
         let mut policy = Policy::default();
         assert!(policy.choose("new-keys", new_keys));
@@ -39,7 +42,8 @@ impl Owner {
         let _ = self.node.handle(Input::Client { request, ambient: Ambient::default() });
     }
 
-    /// Returns the keys of the page after `after`.
+    /// Asks the node for the refill page that follows the key `after`, and returns the keys of that
+    /// page, joined into one string. A different `losses` starts a new refill attempt.
     fn page(&mut self, losses: u32, after: Option<&str>) -> String {
         let (disk, memory) = (self.node.store().clone(), self.node.memory());
         self.node = Node::recall(self.config.clone(), disk, &memory).unwrap();

@@ -1,4 +1,5 @@
-//! The model gives the core every kind of input that the shell gives it, or names it as a gap.
+//! Tests that the model gives the protocol core every kind of input that a real node gives it. An
+//! input that the model omits must be declared as a `Gap`, so that reports mention it.
 
 use dynamo_models::check::Gap;
 use dynamo_models::cluster_model::ClusterModel;
@@ -26,7 +27,8 @@ fn first_word(text: &str) -> String {
     text.chars().take_while(char::is_ascii_alphanumeric).collect()
 }
 
-/// The variants of `Input`, read from its source, so that a new one cannot be forgotten here.
+/// Returns the names of the variants of `Input`. They are read from the source file, so that the
+/// test automatically includes a new variant.
 fn variants() -> BTreeSet<String> {
     let door = include_str!("../../src/protocol/door.rs");
     let lines = door.lines().skip_while(|line| !line.starts_with("pub enum Input"));
@@ -53,7 +55,8 @@ fn each_input_is_given_by_the_model_or_named_as_a_gap() {
     assert_eq!(given, variants(), "give a new input in `models/cluster_model/`");
 }
 
-/// The model's cache of steps relies on this.
+/// The model caches the results of node steps. That cache assumes that the clock affects only the
+/// messages that start a request (`Forward` and `Forwarded`).
 #[test]
 fn only_a_message_that_starts_a_request_reads_the_clock() {
     let (mut rng, mut reading) = (StdRng::seed_from_u64(1), 0);
@@ -95,7 +98,9 @@ fn the_manual_names_each_gap() {
     }
 }
 
-/// The abstraction forgets who has forwarded an answered put. Its premises test only the next step.
+/// The abstraction forgets which node forwarded a put, once that put is answered. That is sound
+/// only if no later step reads this origin. The abstraction's own check looks only one step ahead,
+/// so this test checks all steps.
 #[test]
 fn no_step_reads_the_origin_of_an_answered_put() {
     static COMPARED: AtomicUsize = AtomicUsize::new(0);

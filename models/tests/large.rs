@@ -1,4 +1,5 @@
-//! Clusters of more than seven nodes, and zones that are down.
+//! Tests the reduction of clusters with more than seven nodes to smaller ones, and scenarios in
+//! which a whole zone is down.
 
 use crate::false_holds::scenario;
 use crate::{is_thorough, is_whole};
@@ -12,7 +13,7 @@ use rand::{SeedableRng as _, rngs::StdRng};
 
 const RACKS: &str = "nodes=9, n=3, r=2, w=2, zones=['A','A','A','b','b','b','c','c','c']";
 
-/// `None` if a verdict is open.
+/// Checks `scenario`, and returns its verdicts. Returns `None` if any verdict is inconclusive.
 fn verdicts(scenario: &Scenario) -> Option<Vec<Status>> {
     let limits = Limits { states: Some(60_000), threads: 1.try_into().ok(), ..Limits::default() };
     let report = crate::verdicts_only(scenario).limits(limits).run().unwrap();
@@ -20,7 +21,8 @@ fn verdicts(scenario: &Scenario) -> Option<Vec<Status>> {
     (!all.contains(&Status::Inconclusive)).then_some(all)
 }
 
-/// A scenario of six or seven nodes, and the smaller one that would stand for it.
+/// Generates a random scenario of six or seven nodes, and returns it with its reduced form. Returns
+/// `None` if the scenario cannot be reduced to fewer nodes.
 fn drawn(seed: u64) -> Option<(Scenario, Scenario)> {
     let random = &mut StdRng::seed_from_u64(seed);
     let mut any = |all: &'static str| *Vec::from_iter(all.split(" | ")).choose(random).unwrap();

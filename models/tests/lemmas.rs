@@ -1,4 +1,6 @@
-//! Tests the "never" that follows from a property.
+//! Tests the verdict `never` for an outcome when the checker derives it from a property, without a
+//! search for that outcome. For example, if `regular` holds, no outcome that needs a stale read is
+//! possible.
 
 use dynamo_models::check::internal::{lemma_of, method_line, needs_stale_read, ruling_out};
 use dynamo_models::check::{Check, Status};

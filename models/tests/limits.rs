@@ -1,4 +1,5 @@
-//! Stops checks by each kind of limit, at seeded points. A verdict may only become inconclusive.
+//! Stops checks at random points, with each kind of limit (states, time, memory and so on). A limit
+//! may make a verdict inconclusive, but must never change it to a different verdict.
 
 use crate::false_holds::scenario;
 use crate::is_thorough;
@@ -18,9 +19,9 @@ enum Limit {
     States,
     Time,
     EstimatedMemory,
-    /// The process is over its limit from some moment on.
+    /// The process exceeds its memory limit from some moment until the end of the check.
     FullMemory,
-    /// It is over its limit for one moment, so only one search stops.
+    /// The process exceeds its memory limit for only one reading, so only one search stops.
     MemoryPeak,
     Callback,
     Signal,
@@ -30,20 +31,23 @@ use Limit::{Callback, EstimatedMemory, FullMemory, MemoryPeak, Signal, States, T
 
 thread_local!(static FULL_READINGS: Cell<u64> = const { Cell::new(0) });
 
-/// The memory of the process. It is full for the next `FULL_READINGS` calls.
+/// A fake reading of the process's memory use. It returns a huge value for the next `FULL_READINGS`
+/// calls, and then 0.
 fn taken() -> Option<u64> {
     Some(FULL_READINGS.replace(FULL_READINGS.get().saturating_sub(1)).min(1) << 40)
 }
 
-/// The size of a check without limits.
+/// The size of a check that runs without limits: its number of progress reports, and its peak
+/// memory.
 #[derive(Default)]
 struct Size {
     reports: u64,
     bytes: u64,
 }
 
-/// Runs a check that meets `limit` after the part `share` of the work in `whole`. Also returns each bound
-/// that it has claimed, early or at its end.
+/// Repeats the check that produced `whole`, but stops it with `limit` after the fraction `share` of
+/// its work. Returns the report, and all partial results of the form "no counterexample in these
+/// runs" that the check announced while running or at its end.
 fn stopped(
     (whole, size): (&Report, &Size),
     limit: Limit,
@@ -52,7 +56,8 @@ fn stopped(
     let part = |all: u64| (all as f64 * share) as u64;
     let stop = &*Box::leak(Box::<AtomicBool>::default());
     let limits = Limits {
-        // Without the search that refutes, a large check would not end.
+        // Always limit the states. If `limit` stops the search that would find the counterexample,
+        // the remaining searches of a large scenario would otherwise not end.
         states: Some(if limit == States { part(whole.unique()) } else { 2 * whole.unique() }),
         memory_bytes: (limit == EstimatedMemory).then(|| part(size.bytes)),
         process: Some(ProcessMemory { limit_bytes: 1 << 40, taken, explorations: 1 }),
@@ -82,7 +87,8 @@ fn stopped(
     (report, bounds)
 }
 
-/// Asks the bounded search itself, with and without heartbeats.
+/// Whether `property` has a counterexample with at most `delays` delays. This runs the bounded
+/// search directly, without `Check`, both with and without heartbeats.
 fn is_refuted_within(scenario: &Scenario, property: Property, delays: u8) -> bool {
     let model = model_for(scenario, Some(property)).unwrap();
     [model.packed(), model.with_heartbeats().packed()].iter().any(|packed| {
@@ -91,7 +97,9 @@ fn is_refuted_within(scenario: &Scenario, property: Property, delays: u8) -> boo
     })
 }
 
-/// Returns the number of distinct bounds that were claimed.
+/// Stops the check of `scenario` at many points with each kind of limit, and asserts that no result
+/// is wrong. Returns the number of distinct claims "this property holds up to K delays" that it
+/// verified.
 fn stop_everywhere(scenario: &Scenario) -> usize {
     let mut size = Size::default();
     let check = Check::new(scenario).progress(|it| {
@@ -134,7 +142,8 @@ fn stop_everywhere(scenario: &Scenario) -> usize {
     claimed.len()
 }
 
-/// Only heartbeats refute `regular` here.
+/// Builds a scenario in which only the extra search with heartbeats finds the counterexample to
+/// `regular`.
 fn fallback(rest: &str) -> Scenario {
     let cluster = "nodes = 3, n = 2, r = 1, w = 2, read-repair = 'off', anti-entropy = 'off'";
     let expect = "expect = { regular = 'refuted', no-lost-write = 'holds' }";
@@ -150,7 +159,9 @@ fn no_limit_changes_a_verdict_of_the_full_model() {
     stop_everywhere(&fallback(""));
 }
 
-/// The full model decides first, and with a limit on states the coarse form does.
+/// A limit must not change the gaps that a verdict reports (the real behaviour that it does not
+/// cover). Without a limit, the full model decides this scenario. With a limit on states, the
+/// coarse abstraction does.
 #[test]
 fn no_limit_closes_a_gap() {
     let rest = "faults.crashes = 1\nexpect.no-lost-write = 'holds'";
@@ -189,7 +200,8 @@ fn a_smaller_scenario_keeps_repair_and_deletes() {
     use dynamo_models::analyses::shrink::{Keep, Tried, shrink};
     let (steps, rest) = ("put k, get k, delete k, get k", "expect.converges = '?'");
     let asked = scenario("nodes=3, n=2, r=1, w=1", steps, rest);
-    // The first try is the smallest, and an error ends the search.
+    // `shrink` tries its smallest scenario first. Return that scenario as an error, which ends the
+    // search at once.
     let smallest =
         shrink(&asked, Keep::Steps, &mut |tried| Err::<Tried, _>(Box::new(tried.clone())))
             .unwrap_err();

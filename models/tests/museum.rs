@@ -41,7 +41,9 @@ fn each_wrong_decision_is_shown() {
     let exhibits = museum().worlds;
     let chosen = exhibits.iter().flat_map(|exhibit| exhibit.broken.cluster.policy.unsafe_choices());
     let chosen: BTreeSet<(&str, &str)> = chosen.collect();
-    // These exist for the traces and journals of earlier releases. The faults among them are planted mistakes too.
+    // The decisions listed here need no exhibit. They exist only so that traces and journals of
+    // earlier releases still replay. Those that are real bugs are tested as planted bugs in
+    // `mistakes/`.
     for (decision, choices) in Policy::DECISIONS.iter().filter(|it| {
         ![
             "fetched-keys",

@@ -22,7 +22,7 @@ use std::collections::HashMap;
 /// A set of nodes or puts, as a bit mask.
 type Set = u8;
 
-/// The most owners of the key.
+/// The maximum number of owners of the key (N) that this search supports.
 const MAX_N: usize = 3;
 
 /// A cluster with strict quorums, and the single fault that may happen to it.

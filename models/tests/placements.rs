@@ -1,5 +1,5 @@
-//! Tests that a scenario with several keys, zones, weights or changes is checked for every possible choice of its
-//! key's owners (placement).
+//! Tests that the checker tries every *placement* (every possible choice of a key's owners) if a
+//! scenario has several keys, zones, weights or layout changes.
 
 use crate::verdicts::scenario;
 use dynamo_models::analyses::promises::zones::answers;
@@ -109,7 +109,8 @@ fn placements_that_are_left_out_change_no_verdict() {
     assert!(depend > crate::enough(3), "{depend} verdicts depend on the placement");
 }
 
-/// A second node joins, and a put counts only the old owner (bug E1).
+/// Builds a scenario in which a second node joins, with bug E1 of the museum enabled: during the
+/// change, a put waits only for the old owner.
 fn faulty_join(key: &str, search: &str) -> Scenario {
     let rest = format!(
         "[membership] founders=1 operators=[['join_1@0']] [policy] put-quorum='present-layout' \
@@ -118,7 +119,8 @@ fn faulty_join(key: &str, search: &str) -> Scenario {
     scenario("", "nodes=2 n=1 r=1 w=1 partitions=64", &format!("put {key}@0,get {key}@1"), &rest)
 }
 
-/// The canary of `put-through-two-changes`, which tries only one placement.
+/// The scenario `put-through-two-changes` tries only one placement of its key. This test shows that
+/// this placement is enough to expose a bug, so the scenario's `holds` is not vacuous.
 #[test]
 fn the_pinned_key_of_two_changes_loses_its_put_with_bug_e1() {
     let text = include_str!("../scenarios/membership/put-through-two-changes.toml");
@@ -268,7 +270,8 @@ fn no_verdict_depends_on_names_on_the_order_of_clients_or_on_other_properties() 
                 "alone: {about}"
             );
         }
-        // The canary: such names fix the placement.
+        // Check that this test can fail. A suffix such as `~1` pins a key to one placement, so some
+        // verdicts must change with it.
         depend +=
             ["~1", "~2", "~3"].into_iter().filter(|it| verdicts(&renamed(it)) != expected).count();
     }
@@ -284,7 +287,8 @@ fn no_list_is_complete_if_the_ring_lacks_some_owners() {
     }
 }
 
-/// One key anywhere, with a setup, requests at any node, and five steps.
+/// Generates a random scenario in which one client sends five requests for one key. It may have a
+/// setup, and requests that can go to any node. The check tries every placement of the key.
 fn long_story(rng: &mut Rng) -> Scenario {
     let mut one_of = |choices: &[&'static str]| *choices.choose(rng).unwrap();
     let cluster = one_of(&[

@@ -1,4 +1,8 @@
-//! Tests the judges with absurd stores, as the planted mistakes test the scenarios.
+//! Tests that the checker's properties can fail. Each test replaces the protocol by an obviously
+//! broken ("absurd") store from `stores.rs`, and expects the checker to refute certain properties.
+//!
+//! This tests the code that evaluates the properties. In contrast, the bugs in `mistakes/` test
+//! whether the scenarios are thorough.
 
 mod drawn;
 mod stores;
@@ -14,11 +18,11 @@ const DURABILITIES: [&str; 3] = ["durable", "buffered", "one-durable"];
 struct Row {
     name: &'static str,
     store: Store,
-    /// The requests of the one client.
+    /// The requests of the scenario's only client, separated by commas.
     steps: &'static str,
-    /// The properties that the store must refute.
+    /// The properties that this store violates, separated by spaces. The checker must refute each.
     refutes: &'static str,
-    /// An outcome that only this store makes possible, or nothing.
+    /// An outcome that is possible with this store, but not with the real protocol. May be empty.
     outcome: &'static str,
     versionings: &'static [&'static str],
 }
@@ -65,7 +69,9 @@ const TABLE: &[Row] = table! {
 };
 
 impl Row {
-    /// Only `available-*` needs f = 0, because both nodes must answer.
+    /// Builds the scenario for this row. `f`, the number of nodes that may be lost, is 1, except in
+    /// rows about `available-*`. Those need `f = 0`, because a request needs answers from both
+    /// nodes.
     fn scenario(&self, cluster: &str) -> Scenario {
         let steps = Vec::from_iter(self.steps.split(", "));
         let f = u8::from(!self.refutes.contains("available"));
@@ -87,7 +93,9 @@ fn has_run(status: Status) -> bool {
     matches!(status, Status::Refuted | Status::Reached)
 }
 
-/// The shipped protocol is the control of each entry. A variant is not compared with the proved model.
+/// Checks every row of `TABLE` twice. With the real protocol, all verdicts must be as expected.
+/// With the row's broken store, each listed property must be refuted, and the outcome must be
+/// reached. The check does not compare a broken store with the proved model.
 fn assert_table(encoding: Encoding) {
     let mut wrong = Vec::new();
     for row in TABLE {
@@ -125,7 +133,8 @@ fn the_actors_refute_each_absurd_store() {
     assert_table(Encoding::Actor);
 }
 
-/// `refines` has the next test, because it covers only durable writes and dotted versions.
+/// `refines` has no row, because it applies only to durable writes and dotted versions, and the
+/// rows also run with other settings. The next test covers it.
 #[test]
 fn each_property_has_a_row() {
     for property in Property::ALL.iter().filter(|it| **it != Property::Refines) {

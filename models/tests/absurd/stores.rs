@@ -1,5 +1,7 @@
-//! Variants of the protocol that no one would call a store. Each keeps the labels of its versions,
-//! so a judge that trusts labels lets it pass.
+//! Obviously broken variants of the protocol, which the checker must refute.
+//!
+//! Each variant leaves the metadata of its versions (dots and request ids) looking correct. So a
+//! checker that trusted this metadata, and did not compare the values, would miss the bug.
 
 use dynamo_models::cluster_model::Disk;
 use dynamo_protocol::door::{Effect, Effects, Input};
@@ -31,7 +33,8 @@ fn stored(id: RequestId) -> Effects {
     reply(id, Answer::Stored { replicas: Replicas::default() })
 }
 
-/// The model takes this id for the same step of the same client, and the nodes for a new request.
+/// Returns a request id that the nodes treat as a new request, so they do not refuse it as a
+/// duplicate. The checker's model still maps it to the same step of the same client.
 fn in_a_new_session(id: RequestId) -> RequestId {
     RequestId { client: ClientId(id.client.0 + 1600), ..id }
 }
@@ -217,7 +220,8 @@ pub(super) fn only_pretends_to_replicate(node: &mut Node<Disk>, input: Input) ->
             Effects(Vec::new())
         }
         _ => {
-            // Read repair would bring the coordinator of a get up to date.
+            // Undo any write that a replica's answer to a get causes. Otherwise read repair would
+            // bring the get's coordinator up to date, and hide this bug.
             let before = node.store().clone();
             let is_copy = matches!(
                 input,
@@ -232,7 +236,9 @@ pub(super) fn only_pretends_to_replicate(node: &mut Node<Disk>, input: Input) ->
     }
 }
 
-/// The first put leaves a hint that has the put's dot and another value, and that no timer hands off.
+/// A broken store in which the first put also leaves a forged hint. The hint has the same dot as
+/// the put, but a different value. It is addressed to a node that does not exist, so it is never
+/// handed off.
 pub(super) fn keeps_a_false_hint(node: &mut Node<Disk>, input: Input) -> Effects {
     let (mut twin, mut false_input, key) = (node.clone(), input.clone(), Key::from("k"));
     if let Input::Client { request, .. }
@@ -252,7 +258,9 @@ pub(super) fn keeps_a_false_hint(node: &mut Node<Disk>, input: Input) -> Effects
     node.handle(input)
 }
 
-/// Each node hides its first copy in a hint. A get writes the version of that copy again, over all others.
+/// A broken store that brings back an overwritten value. Each node saves its first copy of the key
+/// in a hidden hint. It turns a later get into a put of that old value, which replaces all newer
+/// versions.
 pub(super) fn revives_its_first_version(node: &mut Node<Disk>, mut input: Input) -> Effects {
     let (own, hidden) =
         (RecordKey::Object("k".into()), RecordKey::Hint { home: NodeId(9), key: "k".into() });

@@ -1,11 +1,13 @@
-//! Falsifies true facts, one field at a time. The checks must reject the results.
+//! Tests that the checks of facts can fail. It takes true facts, changes one field at a time, and
+//! expects the checks to reject the changed facts.
 
 use super::run::Run;
 use super::{Cause, check_fact, label, text};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// Fields that have only one true value, so that each change must be rejected.
+/// The fields that have only one true value, so the checks must reject every change to them. Each
+/// entry is the kind of fact, followed by the JSON path of the field.
 const EXACT: &[&str] = &[
     "acknowledged/step",
     "acknowledged/write",
@@ -26,7 +28,8 @@ const EXACT: &[&str] = &[
     "outranked/last-writer-wins",
 ];
 
-/// Fields for which a changed fact can be true too: a message is in flight for several steps.
+/// The fields that can have several true values, so the checks need only reject most changes. For
+/// example, "the message is in flight" is true for several steps.
 const LOOSE: &[&str] = &[
     "read/replies/0/step",
     "lacks/why",
@@ -42,7 +45,7 @@ const LOOSE: &[&str] = &[
     "left/kind",
 ];
 
-/// Other values for the field at `path`.
+/// Returns wrong values to try in place of `value`, the true value of the field at `path`.
 fn others(run: &Run, path: &str, value: &Value) -> Vec<Value> {
     let words = |words: &[&str]| words.iter().map(|it| json!(it)).collect();
     let mut others: Vec<Value> = match value {

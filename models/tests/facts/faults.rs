@@ -83,7 +83,8 @@ pub(super) fn skew(run: &Run, fact: &Value) -> Checked {
     Ok(())
 }
 
-/// The facts that only repeat a part of the scenario's file.
+/// Checks a fact that only quotes a setting, such as `clock-limit`. The scenario's file must
+/// contain that setting.
 pub(super) fn setting(run: &Run, fact: &Value) -> Checked {
     let line = match word(&fact["fact"]) {
         "past" => "[past]".into(),
@@ -101,7 +102,8 @@ pub(super) fn command(run: &Run, fact: &Value) -> Checked {
     Ok(())
 }
 
-/// Runs the same actions on nodes without the bug, up to the first step with other events.
+/// Checks the fact that an injected bug first shows in a certain step. It replays the run on nodes
+/// without the bug. The events of the two runs must be equal before that step, and differ in it.
 pub(super) fn bug(run: &Run, fact: &Value) -> Checked {
     let mut scenario = run.trace.model.scenario().clone();
     let choices =

@@ -1,4 +1,5 @@
-//! Reads the fields of a fact. A node, a step or a request that the run lacks is an error.
+//! Reads the JSON fields of a fact. It is an error if a field names a node, a step or a request
+//! that does not occur in the run.
 
 use super::run::{Names, Nodes, Request, Run};
 use dynamo_protocol::ids::NodeId;
@@ -25,7 +26,8 @@ pub(super) fn roles(replicas: &Replicas) -> Roles {
 }
 
 impl Run {
-    /// The `step` of `json`. The number after the last step stands for the last state.
+    /// Returns the field `step` of `json`. Steps count from 1. The number that follows the last
+    /// step is also valid, and means the final state of the run.
     pub(super) fn step_in(&self, json: &Value) -> Checked<usize> {
         let step = json["step"].as_u64().unwrap_or(0) as usize;
         ensure!((1..=self.trace.steps.len() + 1).contains(&step), "there is no step {step}");

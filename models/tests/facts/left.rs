@@ -1,4 +1,5 @@
-//! Checks the facts about what keeps the replicas apart.
+//! Checks facts of the kind `left`. Such a fact names something that remains in a run and keeps the
+//! replicas from converging, such as a hint that is never delivered.
 
 use super::fields::{Checked, list, word};
 use super::requests::is_refilling;

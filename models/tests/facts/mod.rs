@@ -1,7 +1,10 @@
-//! Compares each fact of a cause with its run. `docs/causes.md` specifies the facts.
+//! Tests the checker's explanations of counterexamples. An explanation (a *cause*) is a text and a
+//! list of *facts* about a run, as specified in `docs/causes.md`. These tests check that each fact
+//! is true in that run.
 //!
-//! These tests share no code with the explainer, and get the facts only as JSON. They must not use
-//! the model's ghost state or `Node::progress`: a mistake there would then be on both sides.
+//! The tests share no code with the explainer, and get the facts only as JSON. They must not use
+//! the model's ghost state (its own record of the history) or `Node::progress`. The explainer uses
+//! those, so a mistake there would affect both sides and go unnoticed.
 
 /// Returns the message as an error if the condition is false.
 macro_rules! ensure {
@@ -38,7 +41,8 @@ use std::sync::LazyLock;
 
 /// The explanation of one run.
 struct Cause {
-    /// The goal and the scenario, for the message of a failure.
+    /// The name of the checked property or outcome, and of the scenario. It is printed if a test
+    /// fails.
     source: String,
     run: Run,
     json: Value,
@@ -50,7 +54,8 @@ impl Cause {
     }
 }
 
-/// The causes of all runs that a check finds within `states` states.
+/// Checks `scenario` with a limit of `states` states, and returns the explanation of each run that
+/// the check finds.
 fn causes(name: &str, scenario: &Scenario, states: u64) -> Vec<Cause> {
     let limits = Limits { states: Some(states), threads: NonZero::new(1), ..Limits::default() };
     let Ok(report) = with_other_owners(Check::new(scenario), false).limits(limits).run() else {
@@ -102,14 +107,17 @@ fn check_fact(cause: &Cause, fact: &Value) -> Checked {
     }
 }
 
-/// The kind of a fact, with its own kind or reason: `read`, `fault:crash`, `lacks:in-flight`.
+/// Returns a label for the fact: its type, followed by its `kind` or `why` field if it has one.
+/// Examples are `read`, `fault:crash` and `lacks:in-flight`.
 fn label(fact: &Value) -> String {
     let hint = fact["why"].is_object().then_some("hint-on");
     let detail = fact["kind"].as_str().or(fact["why"].as_str()).or(hint);
     word(&fact["fact"]).to_string() + &detail.map_or(String::new(), |it| format!(":{it}"))
 }
 
-/// Checks all facts and texts. Each of the labels in `wanted` must occur.
+/// Asserts that all facts of `causes` are true, and that each text mentions only things from its
+/// facts. To show that the test is not vacuous, there must be at least `least` causes, and each
+/// label in `wanted` must occur.
 fn assert_true(causes: &[Cause], least: usize, wanted: &str) {
     let (mut errors, mut met) = (Vec::new(), BTreeSet::new());
     for cause in causes {
@@ -154,9 +162,11 @@ fn the_facts_of_the_suite_are_true() {
     assert_true(&all, enough(100), if is_thorough() { wanted } else { "acknowledged read" });
 }
 
-/// Two tests share these causes, because finding the runs takes nearly all of the time.
+/// The explanations of runs in random scenarios. Two tests share them, because finding the runs
+/// takes nearly all of the time.
 static DRAWN: LazyLock<Vec<Cause>> = LazyLock::new(|| {
-    // A skew needs two coordinators, and a shortest run mostly has one.
+    // Add one hand-written scenario that produces a `skew` fact. Clock skew matters only with two
+    // coordinators, and the shortest run of a random scenario usually has just one.
     let skewed = crate::false_holds::scenario(
         "nodes=3, n=3, r=2, w=2, versioning='last-writer-wins', anti-entropy='off'",
         "put k@0, put k@1, get k@2 r=one",

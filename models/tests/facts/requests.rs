@@ -38,7 +38,9 @@ pub(super) fn read(run: &Run, fact: &Value) -> Checked {
         return Err(format!("the answer is {answer}"));
     };
     let (named, counted) = (run.replicas(&fact["replies"])?, roles(replicas));
-    // During blocking read repair, the answer also counts copies that come too late for the merge.
+    // The fact must name exactly the replicas that the answer counts. With blocking read repair it
+    // may name fewer, because the answer also counts copies that arrived after the result was
+    // merged.
     let is_part = named.iter().all(|(node, role)| counted.get(node) == Some(role));
     ensure!(named == counted || (is_blocking(run) && is_part), "the answer counts {replicas:?}");
     let mut copies = Vec::new();
@@ -54,7 +56,8 @@ pub(super) fn read(run: &Run, fact: &Value) -> Checked {
     Ok(())
 }
 
-/// The copy that `node` gave to `get` in the step `at`, if the coordinator has it by the step `end`.
+/// Returns the copy that `node` supplied for `get` in the step `at`. Fails if `node` supplied none
+/// in that step, or if the copy had not reached the coordinator by the step `end`.
 fn copy_of(
     run: &Run,
     get: &Request,
@@ -63,7 +66,8 @@ fn copy_of(
     end: usize,
 ) -> Checked<Option<Object>> {
     if node == get.node {
-        // A coordinator reads its own copy again after a timeout, or in a new layout.
+        // The coordinator reads its own copy when the get arrives. It reads the copy again only
+        // after a timeout, or when its layout changes.
         let (it, view) = (run.step(at)?, |state: &State| state.up(node).map(|it| it.view()));
         let asks_again = matches!(it.action, Action::Fire { node: it, .. } if it == node)
             || view(run.before(at)) != view(&it.after);
@@ -72,8 +76,9 @@ fn copy_of(
             get.sent == Some(at) || (asks_again && is_later),
             "{node} reads nothing in step {at}"
         );
-        // An owner answers from its copy, and a fallback from its hints. In a layout change, a new
-        // owner can be asked as a fallback.
+        // An owner answers from its own copy, and a fallback from its hints. During a layout
+        // change, a new owner can be asked as a fallback, and then answers from its own copy if it
+        // has one.
         let mut hints = objects(run.before(at), node, &get.key);
         let own = hints.remove(&None);
         let is_changing = it.after.up(node).and_then(|it| it.membership()?.change()).is_some();
@@ -100,7 +105,8 @@ pub(super) fn precedes(run: &Run, fact: &Value) -> Checked {
     let Some((end, Answer::Stored { .. })) = &write.answer else {
         return Err(format!("the answer is {:?}", write.answer));
     };
-    // All writes of `[past]` have step 0.
+    // The writes of `[past]` are all sent and answered in step 0, so their steps do not show their
+    // order. Accept any order for them.
     let is_later = later.sent.is_some_and(|sent| *end < sent || *end == 0);
     ensure!(is_later, "the later write was sent in {:?}", later.sent);
     Ok(())
@@ -123,7 +129,8 @@ pub(super) fn failed(run: &Run, fact: &Value) -> Checked {
     Ok(())
 }
 
-/// The node that decided on the answer, and the step in which it did.
+/// Returns the node that produced the answer which the client got in `step`, and the step in which
+/// it produced that answer. For a forwarded request, this is the node that it was forwarded to.
 fn decision(run: &Run, request: &Request, step: usize) -> (NodeId, usize) {
     let flight = run.trace.steps[step - 1].flight.map(|it| &run.trace.flights[it]);
     let is_answer =
@@ -205,7 +212,9 @@ pub(super) fn refilling(run: &Run, fact: &Value) -> Checked {
     Ok(())
 }
 
-/// `down` has the nodes that a `violation` takes down after the run.
+/// Checks the fact that too few of a key's owners are up for a request to succeed. `down` lists
+/// nodes that also count as down: the check of availability takes them down after the run's last
+/// step.
 pub(super) fn shortage(run: &Run, fact: &Value, down: &Nodes) -> Checked {
     let (owners, last) = (run.node_set(&fact["owners"])?, run.trace.last());
     let keys = run.trace.model.plan().keys();

@@ -1,4 +1,5 @@
-//! Reads a trace: the requests, which write overwrote which, and where each write is.
+//! Extracts from a trace the information that the checks of facts need: the clients' requests,
+//! which write overwrote which, and which nodes store each write.
 
 use dynamo_models::cluster_model::{Action, State, client_of};
 use dynamo_models::scenario::Op;
@@ -18,13 +19,14 @@ pub(super) struct Request {
     pub(super) name: String,
     pub(super) op: &'static str,
     pub(super) key: Key,
-    /// The put's name, such as `v1` or `v2 (add milk)`.
+    /// The value that a put writes, as traces print it, such as `v1` or `v2 (add milk)`. `None` for
+    /// a get or a delete.
     pub(super) value: Option<String>,
     pub(super) node: NodeId,
     pub(super) sent: Option<usize>,
     pub(super) answer: Option<(usize, Answer)>,
     pub(super) given_up: Option<usize>,
-    /// The writes that this write overwrote, also through other writes.
+    /// The writes that this write overwrote, directly or through a chain of other writes.
     pub(super) overwrote: Names,
 }
 
@@ -50,7 +52,8 @@ pub(super) fn returned(answer: &Answer) -> Option<Names> {
     }
 }
 
-/// A node's objects of `key`. A hint comes with its home, and the node's own copy with `None`.
+/// Returns the copies of `key` on the disk of `node`. The map's key is `None` for the node's own
+/// replica. For a hint, it is the owner that the hint is meant for.
 pub(super) fn objects(state: &State, node: NodeId, key: &Key) -> BTreeMap<Option<NodeId>, Object> {
     let records = state.host(node).disk().records();
     let found = records.filter_map(|record| match record {
@@ -114,7 +117,8 @@ impl Run {
         }
     }
 
-    /// Returns the client's request, and notes what it overwrites if it is new.
+    /// Returns the request `index` of `client`, and creates it if it is new. A new write also
+    /// records which earlier writes it overwrites.
     fn begin(&mut self, client: usize, index: usize, node: NodeId) -> &mut Request {
         let name = format!("c{client}.{}", index + 1);
         let script = self.trace.model.scenario().clients.get(client).map(|it| &it[index]);
@@ -179,7 +183,8 @@ impl Run {
         (1..=step).any(|step| self.has(self.before(step), node, write))
     }
 
-    /// Whether the message offers the write to a replica. A `Copy` only answers a get.
+    /// Whether `message` brings `write` to a node that could store it. A replica's answer to a get
+    /// (`Copy`) does not count.
     pub(super) fn carries(&self, message: &Message, write: &Request) -> bool {
         match message {
             Message::AnyLayout(AnyLayout::Forward(request)) => name_of(request.id) == write.name,
@@ -202,7 +207,8 @@ impl Run {
         })
     }
 
-    /// The owners of `key` in the layout that each running node uses, or else in the first layout.
+    /// Returns the owners of `key`, once for each running node, according to that node's layout. If
+    /// no node is running, uses the cluster's first layout.
     pub(super) fn owners(&self, state: &State, key: &Key) -> Vec<Nodes> {
         let mut rings = Vec::from_iter(self.nodes().filter_map(|it| Some(state.up(it)?.ring())));
         if rings.is_empty() {

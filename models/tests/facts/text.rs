@@ -1,4 +1,5 @@
-//! Checks that a text names no node, value or request that its facts lack.
+//! Checks that the text of an explanation mentions only the nodes, values and requests that occur
+//! in its facts.
 
 use super::fields::Checked;
 use super::run::Names;
@@ -14,7 +15,7 @@ pub(super) fn names_only_its_facts(cause: &Value) -> Checked {
     Ok(())
 }
 
-/// The words such as `n1`, `v2` and `c0.3`.
+/// Returns the names of nodes, values and requests in `text`, such as `n1`, `v2` and `c0.3`.
 fn names_in(text: &str) -> impl Iterator<Item = &str> {
     let words = text.split(|it: char| !it.is_alphanumeric() && it != '.');
     words.map(|it| it.trim_end_matches('.')).filter(|word| {

@@ -1,4 +1,4 @@
-//! Checks the facts about where a write is, and why it is not elsewhere.
+//! Checks the facts that say which nodes store a write, and why other nodes lack it.
 
 use super::fields::{Checked, list, word};
 use super::requests::is_refilling;
@@ -40,7 +40,8 @@ pub(super) fn lacks(run: &Run, fact: &Value, all: &[Value]) -> Checked {
         };
         ensure!(is_true, "the reason is false for {node}");
         ensure!(!run.has(before, node, write), "{node} has the write before step {step}");
-        // Such a reason is true for several steps. It explains a get only in the step of the reply.
+        // A reason such as `in-flight` stays true for several steps. If the fact explains the
+        // result of a get, it must name the step in which this node replied to the get.
         let is_now = |reply: &&Value| reply["node"] == at["node"] && reply["step"] == at["step"];
         let explains_a_get = !replies.is_empty() && step <= run.trace.steps.len();
         ensure!(
@@ -51,7 +52,8 @@ pub(super) fn lacks(run: &Run, fact: &Value, all: &[Value]) -> Checked {
     Ok(())
 }
 
-/// Checks a reason that is an event of `step`.
+/// Checks that `node` lacks `write` because of an event in `step`, such as a lost message or a lost
+/// disk. `why` names the event.
 fn lacks_after(run: &Run, write: &Request, why: &str, node: NodeId, step: usize) -> Checked {
     let (before, it) = (run.before(step), run.step(step)?);
     ensure!(!run.has(&it.after, node, write), "{node} has the write after step {step}");
@@ -151,7 +153,8 @@ pub(super) fn superseded(run: &Run, fact: &Value) -> Checked {
     Ok(())
 }
 
-/// Whether `node` holds the write itself before `step`.
+/// Whether `node` stores exactly this write before `step`. A later write that overwrote it does not
+/// count.
 fn holds(run: &Run, step: usize, node: NodeId, write: &Request) -> bool {
     objects(run.before(step), node, &write.key)
         .values()
@@ -233,7 +236,8 @@ pub(super) fn concurrent(run: &Run, fact: &Value) -> Checked {
     Ok(())
 }
 
-/// Checks only that the writes and the nodes exist.
+/// Checks a `violation` fact, which says what makes the property false. This checks only that the
+/// writes and nodes that it names occur in the run.
 pub(super) fn violation(run: &Run, fact: &Value) -> Checked {
     ensure!(fact["kind"].is_string(), "it has no kind");
     for (name, value) in fact.as_object().into_iter().flatten().filter(|it| !it.1.is_null()) {

@@ -55,7 +55,8 @@ fn no_proved_answer_is_refuted() {
     assert_eq!(held, promises.into(), "each guarantee holds in a scenario that is decided");
 }
 
-/// Draws scenarios on both sides of the premises.
+/// Generates random scenarios, some that meet the assumptions of the convergence theorems and some
+/// that do not. No scenario that meets them may refute `converges`.
 #[test]
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn no_scenario_that_diverges_has_a_theorem() {

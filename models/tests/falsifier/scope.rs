@@ -1,5 +1,6 @@
-//! Tries to refute each "Yes" with backups, consistency levels and sloppy requests, as far as its
-//! printed conditions allow them.
+//! Tries to refute the "Yes" answers of `dynamo promises` with three extra features: restored
+//! backups, consistency levels and sloppy requests. A "Yes" must hold with a feature if the
+//! conditions that it prints allow that feature.
 
 use super::draw::{self, Claim, Rng, one_of};
 use super::{Outcome, limits, outcome, seeds};
@@ -12,10 +13,12 @@ use std::collections::BTreeMap;
 
 const FEATURES: [&str; 3] = ["backups", "levels", "sloppy requests"];
 
-/// Adds one of [`FEATURES`]. Returns false if the scenario has no room for it.
+/// Adds `feature`, one of [`FEATURES`], to `scenario`. Returns false if the feature cannot have an
+/// effect there, such as a backup when `allowed` has no crash.
 fn add(feature: &str, scenario: &mut Scenario, allowed: Faults, rng: &mut Rng) -> bool {
     if feature == "backups" {
-        // A backup does harm if the restarted node cannot reach a neighbour that knows better.
+        // A restored backup does harm only if the restarted node cannot reach a neighbour that
+        // knows that its disk is old. So also allow a fault that blocks messages.
         let silence = one_of(rng, &[Fault::Partition, Fault::Drop, Fault::Timeout]);
         scenario.faults.budgets =
             [Fault::Crash, silence].map(|it| (it, allowed[it].min(1))).into_iter().collect();
@@ -40,14 +43,17 @@ fn add(feature: &str, scenario: &mut Scenario, allowed: Faults, rng: &mut Rng) -
     feature == "levels" || (cluster.quorum == Quorum::Strict && cluster.nodes > cluster.n)
 }
 
-/// Draws a "Yes", and a scenario with `feature` that the answer covers or does not cover.
+/// Generates a random "Yes" answer, and a scenario that uses `feature`. `is_covered` says whether
+/// the answer's conditions must include that scenario, or exclude it. Returns the result of
+/// checking the scenario, and the scenario.
 fn tried(feature: &str, is_covered: bool, seed: u64) -> (Outcome, Scenario) {
     let rng = &mut Rng::seed_from_u64(seed);
     loop {
         let (cluster, promise, most) =
             (draw::cluster(rng), one_of(rng, Promise::ALL), one_of(rng, &[1, 1, 2]));
         let most = if feature == "backups" && seed % 2 == 1 { 2 } else { most };
-        // Anti-entropy also repairs what these features break, so such an answer is a poor canary.
+        // When the test wants a counterexample, skip convergence with anti-entropy. Anti-entropy
+        // also repairs the damage of these features, so a counterexample is unlikely.
         let is_repaired = promise == Promise::Converges && cluster.anti_entropy && most == 2;
         if cluster.n > 3 || (is_repaired && !is_covered) || !is_settled(&cluster, promise, most) {
             continue;
@@ -82,7 +88,8 @@ fn no_yes_is_refuted_by_what_it_covers() {
 #[test]
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn what_a_yes_does_not_cover_refutes_it() {
-    // Each search begins at the seed that it last found.
+    // `known` is the seed that is known to give a counterexample for this feature. Start there to
+    // save time.
     for (feature, known) in FEATURES.into_iter().zip([11, 6, 1]) {
         let seed = (known..1_000).find(|seed| tried(feature, false, *seed).0 == Outcome::Refuted);
         println!("{feature}: seed {}", seed.expect(feature));

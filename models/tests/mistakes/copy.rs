@@ -114,8 +114,9 @@ impl Copy {
         run(runner.envs(mistake.property.iter().map(|name| ("DYNAMO_PROPERTY", name))), number)
     }
 
-    /// Checks one scenario with the planted bug `mistake`. Returns the verdicts of the check, and
-    /// those of the coarse form alone.
+    /// Checks one scenario with the planted bug `mistake` enabled. Returns two texts: the verdicts
+    /// of the normal check, and the verdicts of the coarse abstraction (`docs/search.md`) on its
+    /// own.
     pub(crate) fn answers(&self, mistake: usize, scenario: &Path) -> (String, String) {
         let mut runner = Command::new(self.0.join("target/release/examples/runner"));
         let output = runner.arg(scenario).env("DYNAMO_MISTAKE", mistake.to_string()).output();
@@ -143,7 +144,9 @@ impl Copy {
         run(refiner.arg(states.to_string()), mistake)
     }
 
-    /// Compares the core with `converges.ivy`. Returns the rule that `mistake` breaks, if any.
+    /// Enables the planted bug `mistake`, and runs the test that compares the core with
+    /// `converges.ivy`, the proved model of convergence. Returns the name of the broken rule, if
+    /// any.
     pub(crate) fn rounds(&self, mistake: usize) -> Option<String> {
         let mut cargo = self.cargo();
         cargo.args(ROUND_TESTS).arg("the_core_follows").env("PROPTEST_MAX_SHRINK_ITERS", "0");
@@ -160,15 +163,18 @@ impl Copy {
         run(&mut Command::new(self.0.join("target/release/examples/seeds")), mistake)
     }
 
-    /// Simulates two clusters on one network, first with a few seeds. Returns the first failure.
+    /// Enables the planted bug `mistake`, and simulates two clusters that share one network. Runs
+    /// all these tests with 10 seeds, and then one of them with 500. Returns the first failure, if
+    /// any.
     pub(crate) fn simulate_copies(&self, mistake: usize) -> Option<String> {
         [("10", "copies::"), ("500", "a_copy_never")].into_iter().find_map(|(runs, tests)| {
             run(self.cargo().args(SIMULATOR_TESTS).arg(tests).env("RUNS", runs), mistake)
         })
     }
 
-    /// Runs the tests of the client library in simulated time, with the seeds of `cargo test`.
-    /// Returns the first failure.
+    /// Enables the planted bug `mistake`, and runs the client library's tests in simulated time.
+    /// They use the same small set of seeds as a plain `cargo test`. Returns the first failure, if
+    /// any.
     pub(crate) fn simulate_library(&self, mistake: usize) -> Option<String> {
         ["library::", "service::"].into_iter().find_map(|tests| {
             run(self.cargo().env_remove("THOROUGH").args(SIMULATOR_TESTS).arg(tests), mistake)
@@ -211,7 +217,8 @@ impl Copy {
             })
     }
 
-    /// Runs the tests of limits and verdicts. Returns the first failure.
+    /// Enables the planted bug `mistake`, and runs the tests of how the checker derives its
+    /// verdicts, also under limits. Returns the first failure, if any.
     pub(crate) fn verdicts(&self, mistake: usize) -> Option<String> {
         [
             "conclusions::",

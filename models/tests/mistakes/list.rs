@@ -24,8 +24,12 @@ pub(crate) struct Mistake {
 }
 
 impl Mistake {
-    /// Whether the variables `MISTAKE` and `SHARE` select this mistake, which has this `number`.
-    /// `MISTAKE` lists parts of names, with commas. `SHARE=3/20` selects the numbers 3, 23, 43 and so on.
+    /// Whether the environment variables `MISTAKE` and `SHARE` select this mistake. `number` is its
+    /// position in the list, from 1.
+    ///
+    /// `MISTAKE` is a comma-separated list of substrings, one of which must occur in the mistake's
+    /// name or mechanism. `SHARE` splits the list into shards: `SHARE=3/20` selects the numbers 3,
+    /// 23, 43 and so on.
     pub(crate) fn is_selected(&self, number: usize) -> bool {
         let wanted = std::env::var("MISTAKE").unwrap_or_default();
         let share = std::env::var("SHARE").unwrap_or_else(|_| "1/1".into());
@@ -59,7 +63,7 @@ pub(crate) const CLIENT: &[&str] = &["src/client"];
 /// The sources of the state-space reductions.
 pub(crate) const REDUCTIONS: &[&str] = &["models/cluster_model"];
 
-/// The sources that derive verdicts.
+/// The folders of the checker's code that turns search results into verdicts.
 pub(crate) const CHECK: &[&str] = &["models/check", "models/application"];
 
 /// The check that should be the first to detect a planted bug.
@@ -70,14 +74,15 @@ pub(crate) enum Catcher {
     Check,
     CoreTests,
     Reductions,
-    /// The tests of limits and verdicts.
+    /// The tests of how the checker derives its verdicts, also under limits.
     Verdicts,
     Simulator,
     /// The simulation of two clusters on one network.
     Copies,
     /// The tests of the client library in simulated time.
     Library,
-    /// A check of the scenario of `hidden/` that has the name of the mistake.
+    /// A check of one special scenario, `hidden/NAME.toml`, where `NAME` is the mistake's name.
+    /// These scenarios test that no state-space reduction hides the mistake.
     Hidden,
 }
 

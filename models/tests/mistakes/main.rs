@@ -29,13 +29,16 @@ use weave::find;
 const RUNNER: [&str; 7] =
     ["build", "--release", "-p", "dynamo-models", "--no-default-features", "--example", "runner"];
 
-/// The mistakes of `hidden/` that no search of the coarse form meets, each with words of its premise.
+/// The planted bugs of `hidden/` that the search of the coarse abstraction does not find. Only the
+/// test of the abstraction's assumptions (premises) detects them. Each entry has the bug's name,
+/// and a part of the expected error message.
 const ONLY_BY_PREMISE: [(&str, &str); 2] = [
     ("ack-for-another-put", "an open request"),
     ("a-new-disk-refuses-every-session", "a new client"),
 ];
 
-/// The mistake of `hidden/` that stops a layout change. The coarse form does not judge that.
+/// The planted bug of `hidden/` that keeps a layout change from finishing. The coarse abstraction
+/// checks only the safety of a change, so it gives no verdict on this scenario.
 const STOPS_A_CHANGE: &str = "only-a-new-confirmation-opens-a-stage";
 
 /// The check that detected a planted bug, with its message. `None` if no check detected the bug.
@@ -79,7 +82,7 @@ fn every_mistake_is_noticed() {
     let (copy, outdated) = (Copy::new(&workspace, &all), outdated(&workspace, &all));
     outdated.iter().for_each(|line| println!("OUT OF DATE {line}"));
     let is_asked = |&(number, mistake): &(usize, &Mistake)| {
-        // `no_reduction_hides_a_mistake` tries the hidden ones.
+        // Skip the bugs of `hidden/`. The test `no_reduction_hides_a_mistake` covers them.
         mistake.is_selected(number)
             && mistake.caught_by != Catcher::Hidden
             && !outdated.iter().any(|line| line.starts_with(&format!("{}: ", mistake.name)))
@@ -130,7 +133,8 @@ fn every_mistake_is_noticed() {
     assert!(outdated.is_empty(), "some mistakes are out of date, see above");
 }
 
-/// Each scenario in `hidden/` has the name of a mistake that breaks its property.
+/// Each scenario in `hidden/` is named after a planted bug that violates the scenario's property.
+/// With that bug enabled, neither the check nor the coarse abstraction alone may report `holds`.
 #[test]
 #[ignore = "builds a copy of the core; `.ci/thorough` runs it"]
 fn no_reduction_hides_a_mistake() {
@@ -154,7 +158,8 @@ fn no_reduction_hides_a_mistake() {
     }
 }
 
-/// The ideal store has no code of the core, so the check on one key must notice a mistake there.
+/// Applications are checked on an ideal store, which runs none of the core's code and so cannot
+/// show a bug in it. The additional check of the real cluster, on one key, must detect such a bug.
 #[test]
 #[ignore = "builds a copy of the core; `.ci/thorough` runs it"]
 fn the_ideal_store_hides_no_mistake() {
@@ -209,7 +214,8 @@ fn by_check(copy: &Copy, asked: &[(usize, &Mistake)]) -> Vec<Found> {
     found.into_inner().expect("no panic")
 }
 
-/// Runs the simulations or tests of `catcher` for each of its mistakes.
+/// Runs the simulations or tests that `catcher` stands for, once for each planted bug that they are
+/// expected to detect. Stores the results in `found`.
 fn by_tests(copy: &Copy, catcher: Catcher, asked: &[(usize, &Mistake)], found: &mut [Found]) {
     let of_catcher = |(_, mistake): &(usize, &Mistake)| mistake.caught_by == catcher;
     if !asked.iter().any(of_catcher) {

@@ -334,7 +334,8 @@ fn every_mistake_deviates_or_is_allowed_for_a_reason() {
     assert!(unexpected.is_empty(), "not as `ALLOWED` says: {unexpected:?}");
 }
 
-/// `refines` cannot see that a repair never happens. `models/proofs/tests/rounds/` must see it.
+/// `refines` checks only the steps that a node takes, so it cannot detect a bug that keeps a repair
+/// from ever happening. The tests in `models/proofs/tests/rounds/` must detect those bugs.
 #[test]
 #[ignore = "builds a copy of the core; `.ci/thorough` runs it"]
 fn a_repair_that_never_happens_breaks_a_rule_of_convergence() {
@@ -353,6 +354,7 @@ fn a_repair_that_never_happens_breaks_a_rule_of_convergence() {
             }
         }
     }
-    // Only reaping and layout changes remove a key from a tree.
+    // This bug shows only when a key is removed from a Merkle tree. Only reaping and layout changes
+    // do that, and the round tests have neither.
     assert_eq!(missed, ["a-branch-never-becomes-a-leaf-again"]);
 }

@@ -1,14 +1,21 @@
-//! Checks scenarios as `dynamo check` does, the smallest first and the generated ones last. Fails
-//! as soon as `DYNAMO_SCENARIOS` scenarios (default 1) have an unexpected verdict. If
-//! `DYNAMO_PROPERTY` is set, other properties are ignored. `DYNAMO_ONLY=written` selects the
-//! hand-written scenarios, and `DYNAMO_ONLY=generated` the generated ones. `DYNAMO_ONLY=own` checks the
-//! hand-written ones as a user's own files, which turn to the abstraction sooner.
+//! Checks scenarios as `dynamo check` does, to see whether they detect a planted bug (a mistake).
+//! The smallest scenarios run first, and the generated ones last. This program is compiled in the
+//! copy of the workspace that contains the mistakes, as an example of `dynamo-models`.
 //!
-//! This program is compiled in the copy of the workspace that contains the mistakes, as an example
-//! of `dynamo-models`. The variable `DYNAMO_MISTAKE` selects the mistake. The arguments are
-//! scenarios or folders; without arguments it checks the default suite. For named scenarios it also
-//! prints the setup, and the counterexamples of unexpected verdicts. With the argument `--application`, it
-//! checks one correct application instead. `DYNAMO_WITHOUT` lists kinds of generated scenarios to skip.
+//! The arguments are scenarios or folders. Without arguments, the program checks the default suite.
+//! For named scenarios, it also prints the setup, and the counterexamples of unexpected verdicts.
+//! With the argument `--application`, it checks one correct application instead.
+//!
+//! It reads these environment variables:
+//!
+//! - `DYNAMO_MISTAKE` selects the mistake.
+//! - `DYNAMO_SCENARIOS` (default 1): the program fails as soon as this many scenarios have an
+//!   unexpected verdict.
+//! - `DYNAMO_PROPERTY`: if it is set, other properties are ignored.
+//! - `DYNAMO_ONLY` selects the hand-written scenarios (`written`) or the generated ones
+//!   (`generated`). `own` checks the hand-written ones as if they were a user's own files, for
+//!   which the checker switches to the abstraction sooner.
+//! - `DYNAMO_WITHOUT` lists kinds of generated scenarios to skip.
 
 use dynamo_models::application::{Application, Store};
 use dynamo_models::check::internal::{as_test, with_other_owners};
@@ -56,7 +63,8 @@ fn main() -> ExitCode {
         println!("{name}");
         let mut check = Check::new(scenario).limits(limits);
         if only == "own" {
-            // Other owners change no verdict, only its caveat.
+            // Save time by not repeating the check with other owners of the key. That could change
+            // only a verdict's caveat, not the verdict.
             check = with_other_owners(check, false);
         } else if !tells {
             check = as_test(check);
@@ -139,16 +147,19 @@ fn tell(report: &Report) {
     }
 }
 
-/// Prints what the coarse form says alone. In a check, a search of real runs may come first.
+/// Prints the verdicts of the coarse abstraction on its own. A normal check may not show them,
+/// because a search of real runs can decide the property first.
 fn tell_coarse(report: &Report) {
     for property in report.model.asked() {
         let model = report.model_of(property);
         let scenario = report.model.scenario();
-        // A check does not trust the form with this property in a change, but the form should still notice.
+        // During a layout change, a normal check does not use the coarse abstraction for
+        // `no-false-failure`. Run it here anyway, because it should still detect the planted bug.
         let is_forced = scenario.membership.is_some() && property == Property::NoFalseFailure;
         let forced = is_forced.then_some(RealPuts::All);
         let Some(puts) = coarse_form(&model, property).or(forced) else { continue };
-        // The placements of a change share their gossip, so the form takes them all, as in a check.
+        // For a layout change, search every placement of the key, as a normal check does. The
+        // placements share the results about gossip, through `KnownGossip`.
         let mut models = Vec::new();
         if scenario.membership.is_some() {
             let all = Placements::of(scenario).expect("it was checked").scenarios;
@@ -162,7 +173,8 @@ fn tell_coarse(report: &Report) {
     }
 }
 
-/// Returns why the coarse form does not clear `property`, or `None` if it does.
+/// Searches the coarse abstraction of `model`. Returns `None` if that shows that `property` holds,
+/// and otherwise the reason why it does not show this.
 fn doubt(model: &ClusterModel, puts: RealPuts, property: Property, known: &mut KnownGossip) -> Option<String> {
     let mut space = coarse(model, puts).expect("it applies");
     known.lend_to(&mut space);

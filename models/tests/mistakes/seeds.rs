@@ -1,5 +1,6 @@
 //! Runs simulations that exercise the whole node, with one seed after the other. Stops at the first
-//! violated property. The runs with reaping also ask `refines`, which is reported only if nothing else fails.
+//! violated property. The simulations that reap tombstones also compare each node with the proved
+//! model (`refines`). A deviation from that model is reported only if no other property fails.
 //!
 //! This program is compiled in the copy of the workspace that contains the mistakes, as an example
 //! of `dynamo-sim`. The variable `DYNAMO_MISTAKE` selects the mistake.
@@ -13,7 +14,8 @@ use std::process::ExitCode;
 const SEEDS: u64 = 333;
 const SLOW_SEEDS: u64 = 10;
 
-/// A setup in which many tombstones wait while a vote removes others. That is rare in `reaping.toml`.
+/// A simulation in which many tombstones wait for removal while the nodes vote on others. This
+/// situation is rare in `reaping.toml`.
 const BACKLOG: &str = r#"
 title = "a backlog of tombstones"
 nodes = 3

@@ -1,7 +1,9 @@
-//! Compares `Application` with a plain search that runs drawn applications on two nodes.
+//! Compares the verdicts of `Application` with those of a simple, independent search. That search
+//! runs random applications directly on two nodes.
 //!
-//! The plain search has real values, clients that branch as they go, and every order of the messages. It shares
-//! only the protocol with the checker: no scripts, no outcomes, no lemma and no reduction.
+//! The simple search uses real values, lets each client choose its next request from its earlier
+//! answers, and tries every order of the messages. It shares only the protocol core with the
+//! checker, and uses none of the checker's shortcuts or reductions.
 
 use super::drawn::{Call, Drawn, Seen};
 use dynamo_models::application::{Application, Failed, Store};
@@ -18,7 +20,8 @@ use dynamo_protocol::versions::{Context, Epoch, Stamp};
 use dynamo_sample::is_thorough;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
-/// Each condition forbids one of this many classes of results.
+/// The results of a run are hashed into this many classes. Each name in `CONDITIONS` is an
+/// invariant that forbids one class. This gives a random mix of invariants that hold and that fail.
 const CLASSES: u64 = 24;
 const CONDITIONS: [&str; 4] = ["0", "1", "2", "3"];
 
@@ -31,7 +34,7 @@ struct Client {
     waiting: Option<(RequestId, &'static str, bool)>,
 }
 
-/// Nodes and messages are numbers in [`Plain`].
+/// One state of the search. Nodes and messages are stored as indexes into the tables of [`Plain`].
 #[derive(Clone, Hash)]
 struct World {
     nodes: [usize; 2],
@@ -41,7 +44,8 @@ struct World {
     may_lose: bool,
 }
 
-/// A node's next state, its messages and its answers.
+/// The cached result of one node step: the index of the node's next state, the indexes of the
+/// messages that it sends, and its answers to clients.
 type Handled = (usize, Vec<usize>, Vec<(RequestId, Answer)>);
 
 #[derive(Default)]
@@ -56,7 +60,8 @@ struct Plain {
 }
 
 impl Plain {
-    /// The results of all runs.
+    /// Explores all runs of the application `drawn`. Returns each combination of client results
+    /// that a run can end with.
     fn results(drawn: &Drawn, has_late_puts: bool) -> BTreeSet<Vec<Seen>> {
         let (mut plain, mut results) =
             (Plain { has_late_puts, ..Plain::default() }, BTreeSet::new());
@@ -97,7 +102,8 @@ impl Plain {
         results
     }
 
-    /// The request at each node, with its answer and without.
+    /// Returns the states that can follow when the client `number` sends `call`. The request can go
+    /// to either node, and its answer can be lost if the fault budget allows that.
     fn calls(&mut self, world: &World, number: usize, call: &Call) -> Vec<World> {
         let client = &world.clients[number];
         let write =
@@ -200,8 +206,11 @@ impl Plain {
     }
 }
 
-/// Each real result must be reached, and some classes of the others must not. On an ideal store, a result
-/// that needs a late put leaves its condition open.
+/// `Application` must reach every result that the simple search finds. It must refute an invariant
+/// exactly if one of these results violates it.
+///
+/// There is one exception, if the check uses the ideal store. An invariant is then inconclusive if
+/// only a late put (one that arrives after its client gave up) can violate it.
 #[test]
 fn a_plain_search_of_drawn_applications_agrees() {
     let (seeds, mut counts) = (if is_thorough() { 200 } else { 12 }, [0, 0]);
@@ -236,7 +245,9 @@ fn a_plain_search_of_drawn_applications_agrees() {
     assert!(counts.iter().all(|count| *count > seeds), "{counts:?}");
 }
 
-/// The canary of the lemma `regular`: under last-writer-wins it would clear a real ending.
+/// Shows why the checker must not use the ideal store under last-writer-wins. `regular` holds here,
+/// and the ideal store says that a get cannot return only the second put. But the real cluster does
+/// exactly that, so the shortcut would wrongly report `never`.
 #[test]
 fn the_ideal_store_is_wrong_under_last_writer_wins() {
     let mut drawn = Drawn::new(0);

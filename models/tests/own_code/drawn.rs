@@ -1,10 +1,11 @@
-//! Draws applications from seeds.
+//! Generates random applications for tests. Each seed gives one application.
 
 use dynamo_models::application::{Application, Failed, Store};
 use dynamo_models::cluster_model::hashed::fingerprint;
 use dynamo_models::scenario::Scenario;
 
-/// What a client has seen. It is also its result.
+/// The answers that a client has received so far, in order. The client also returns this list as
+/// its result.
 pub(super) type Seen = Vec<Result<Vec<String>, Failed>>;
 
 pub(super) enum Call {
@@ -23,13 +24,15 @@ impl Call {
     }
 }
 
-/// An application as a random decision tree, on a random cluster.
+/// A random application on a random cluster. Each client chooses its next request from a hash of
+/// the seed and of its earlier answers.
 #[derive(Debug)]
 pub(super) struct Drawn {
     pub(super) seed: u64,
-    /// The most requests of each client.
+    /// For each client, its maximum number of requests.
     pub(super) lengths: Vec<usize>,
-    /// The clients after these start in turn.
+    /// The number of clients that start together. Each later client starts when all clients before
+    /// it have finished.
     pub(super) racing: usize,
     pub(super) has_two_keys: bool,
     pub(super) loses_an_answer: bool,
@@ -60,7 +63,8 @@ impl Drawn {
         }
     }
 
-    /// `None` if the client returns.
+    /// Returns the next request of `client` after the answers `seen`, or `None` if the client has
+    /// finished.
     pub(super) fn next(&self, client: usize, seen: &Seen) -> Option<Call> {
         let pick = |what: &str, count: u64| fingerprint(&(self.seed, client, seen, what)) % count;
         let key = if self.has_two_keys && pick("key", 3) == 0 { "b" } else { "a" };

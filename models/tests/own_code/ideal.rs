@@ -1,4 +1,6 @@
-//! Tests the verdicts that rest on the ideal store, and the runs that are repeated from it.
+//! Tests the verdicts that the checker derives from the ideal store, a simple model of a store
+//! without nodes or messages. Also tests that a counterexample from the ideal store is confirmed on
+//! the real cluster.
 
 use super::{demand_text, put_and_get, status, tiny};
 use dynamo_models::application::{Application, Failed, Store};
@@ -29,7 +31,8 @@ fn write_rows(store: &mut dyn Store, rows: usize) -> Count {
     (0..rows).try_for_each(|row| store.put(&format!("row{row}"), "x")).map(|()| rows)
 }
 
-/// Some clients increment after `rows` of initial data, and the last client counts.
+/// Checks a shared counter. One client first writes `rows` unrelated keys. Then `clients` clients
+/// increment the counter concurrently. A last client reads it, and expects to see every increment.
 fn counter(rows: usize, clients: usize) -> Report {
     let mut application =
         on(STRICT, "").client(move |store| write_rows(store, rows)).then(increment);
@@ -78,7 +81,8 @@ fn a_violation_that_is_too_long_to_confirm_does_not_hold() {
     assert!(!report.to_string().contains("no run lets"), "{report}");
 }
 
-/// A put that is under way is on too few nodes, so a later get can miss what an earlier one has returned.
+/// A put that is still in progress is stored on fewer than W nodes. So one get can return its
+/// value, and a later get can miss it. The checker must confirm such a run on the real cluster.
 #[test]
 fn a_put_that_is_read_before_it_ends_is_confirmed() {
     let check = |cluster: &str| {
@@ -96,7 +100,9 @@ fn a_put_that_is_read_before_it_ends_is_confirmed() {
 #[test]
 fn only_a_cluster_that_is_known_to_be_regular_gets_that_basis() {
     demand_text(&read_back(STRICT, "crashes = 1"), &format!("it is read: holds\n  {BASIS}"));
-    // Without a fault, each of these holds too, but by a search of the cluster.
+    // With these settings, no theorem says that the cluster is regular. The condition still holds
+    // without faults, but the verdict must come from a search of the cluster, not from the ideal
+    // store.
     for other in [
         "quorum = 'sloppy'",
         "quorum = 'strict', versioning = 'vector-clock'",

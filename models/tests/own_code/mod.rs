@@ -1,13 +1,13 @@
-//! Tests `Application`: a user's own code under the checker.
+//! Tests `Application`, which model-checks a user's own client code.
 //!
 //! | file | tests |
 //! |---|---|
 //! | this one | what a verdict says, and what it does not |
 //! | `questions.rs` | counters, carts, retries and names, whose verdicts are known |
-//! | `ideal.rs` | the verdicts that rest on the ideal store, and the runs that are repeated from it |
-//! | `direct.rs` | drawn applications (`drawn.rs`), against a search that runs them on the nodes themselves |
-//! | `simulated.rs` | the ideal store, against drawn applications on simulated nodes |
-//! | `values.rs` | the premise that nodes ignore values |
+//! | `ideal.rs` | verdicts from the ideal store, and their confirmation on the real cluster |
+//! | `direct.rs` | random applications (`drawn.rs`), compared with an independent search |
+//! | `simulated.rs` | the ideal store, compared with random applications on simulated nodes |
+//! | `values.rs` | the assumption that nodes behave the same for all stored values |
 
 mod direct;
 mod drawn;
@@ -23,13 +23,14 @@ use dynamo_models::search::Limits;
 use std::cell::Cell;
 use std::fmt::Debug;
 
-/// Two nodes, of which a put needs both.
+/// Starts an application on a cluster of two nodes with strict quorums, R=1 and W=2.
 fn tiny<'a, T: Debug + PartialEq>(rest: &str) -> Application<'a, T> {
     let cluster = "{ nodes = 2, n = 2, r = 1, w = 2, quorum = 'strict', anti-entropy = 'off' }";
     Application::on(&format!("cluster = {cluster}\n{rest}")).unwrap()
 }
 
-/// Like [`tiny`], but no theorem says that the cluster is regular, so each ending needs a search.
+/// Like [`tiny`], but with sloppy quorums. No theorem then says that the cluster is regular, so the
+/// checker cannot rely on the ideal store, and must search the cluster for each possible result.
 fn sloppy<'a, T: Debug + PartialEq>(rest: &str) -> Application<'a, T> {
     let cluster = "{ nodes = 2, n = 2, r = 1, w = 2, anti-entropy = 'off' }";
     Application::on(&format!("cluster = {cluster}\n{rest}")).unwrap()

@@ -1,4 +1,5 @@
-//! Ten questions whose verdicts follow from short arguments. `THOROUGH=1` adds the two that take seconds.
+//! Checks ten small applications, such as counters and carts, whose correct verdicts are easy to
+//! derive by hand. Two of them take seconds, and run only with `THOROUGH=1`.
 
 use dynamo_models::application::{Application, Failed, Store};
 use dynamo_models::check::Status::{self, Holds, Refuted};
@@ -102,7 +103,8 @@ fn a_repeated_put_counts_once() {
     };
     let application = on(STRICT, "timeouts = 1").client(again).then(count);
     let report = application.always("good", is_at_most_one).run().unwrap();
-    // Both puts have the same value, so even a store that loses or repeats puts cannot count twice.
+    // The verdict must be flagged as vacuous. Both puts write the same value, so even a store that
+    // loses or repeats puts cannot make the counter reach 2.
     assert!(report.to_string().starts_with("good: holds, but no answers at all"), "{report}");
 }
 

@@ -1,4 +1,5 @@
-//! Compares the ideal store with simulated nodes, which the shipped client library reaches under faults.
+//! Tests that the ideal store allows every result that real nodes produce. It runs random
+//! applications with the real client library, on simulated nodes with faults.
 
 use super::drawn::{Drawn, Seen};
 use dynamo_client::Client;
@@ -10,8 +11,9 @@ use std::time::Duration;
 
 const RUNS: u64 = 12;
 
-/// Runs `drawn` once on three simulated nodes with `quorums`. The clients take turns at random. One node
-/// has a fault from some request on, and the network loses many datagrams.
+/// Runs the application `drawn` once on three simulated nodes, and returns each client's result.
+/// `quorums` sets R and W. The clients send their requests in a random order. One node gets a fault
+/// at a random request, and the network loses up to 30% of the datagrams.
 fn simulated_result(drawn: &Drawn, quorums: &str, seed: u64) -> Vec<Seen> {
     let setup = format!(
         "nodes = 3
@@ -51,7 +53,8 @@ fn simulated_result(drawn: &Drawn, quorums: &str, seed: u64) -> Vec<Seen> {
     seen
 }
 
-/// Returns the different results of the simulated runs, and those of them that the ideal store lacks.
+/// Simulates the application of `seed` several times. Returns the distinct results of these runs,
+/// and the results among them that the ideal store cannot produce.
 fn compare(seed: u64, quorums: &str) -> (BTreeSet<Vec<Seen>>, Vec<Vec<Seen>>) {
     let drawn = Drawn { has_two_keys: true, ..Drawn::new(seed) };
     let runs = (0..RUNS).map(|run| simulated_result(&drawn, quorums, seed * RUNS + run));

@@ -1,4 +1,5 @@
-//! Tests the premise that nodes ignore values: a random run has the same steps with other values.
+//! Tests an assumption of the checker: a node's behaviour does not depend on the contents of the
+//! values that it stores. A random run must have the same steps when the puts write other values.
 
 use dynamo_models::cluster_model::hashed::fingerprint;
 use dynamo_models::cluster_model::{ClusterModel, Variant};
@@ -11,7 +12,8 @@ use std::collections::BTreeSet;
 
 const STEPS: u64 = 300;
 
-/// The value of the put in each step: ascending, descending, all equal, and empty.
+/// Four ways to choose a put's value from the number of its step: ascending, descending, all equal,
+/// and empty.
 const VALUES: [fn(u64) -> String; 4] = [
     |step| format!("{step:03}"),
     |step| format!("{:03}", STEPS - step),
@@ -23,7 +25,8 @@ fn writers<'a>(siblings: impl IntoIterator<Item = &'a Written>) -> Vec<(RequestI
     siblings.into_iter().map(|sibling| (sibling.by, sibling.value.is_some())).collect()
 }
 
-/// An effect without its values and their hashes.
+/// Formats an effect without the stored values and their hashes, so that runs with different values
+/// can be compared.
 fn shape(effect: &Effect) -> String {
     match effect {
         Effect::Send { to, message, .. } => {
@@ -40,7 +43,8 @@ fn shape(effect: &Effect) -> String {
     }
 }
 
-/// The effects of one run with lost and repeated messages, and with timers at any time.
+/// Executes one random run, and returns its effects as `shape` formats them. Messages can be lost
+/// or repeated, and timers can fire at any time. `value` chooses the value of each put.
 fn run(model: &ClusterModel, seed: u64, value: fn(u64) -> String) -> Vec<String> {
     let mut nodes =
         Vec::from_iter(model.initial().nodes.iter().map(|host| host.up().unwrap().clone()));
@@ -52,7 +56,7 @@ fn run(model: &ClusterModel, seed: u64, value: fn(u64) -> String) -> Vec<String>
         (Vec::<(usize, Input)>::new(), vec![None], Vec::new());
     for step in 1..STEPS {
         let pick = |what: &str, count: usize| fingerprint(&(seed, step, what)) as usize % count;
-        // Several puts share a timestamp.
+        // The clock advances only once in 40 steps, so that several puts get the same timestamp.
         let ambient = Ambient { stamp: Stamp(step / 40), epoch: Epoch(step) };
         let (node, mut input) = match pick("kind", 10) {
             0..=5 if !network.is_empty() => network.remove(pick("message", network.len())),
@@ -98,7 +102,8 @@ fn run(model: &ClusterModel, seed: u64, value: fn(u64) -> String) -> Vec<String>
     shapes
 }
 
-/// Whether each of some runs is the same with all values.
+/// Whether several random runs of `variant` each have the same effects for all four choices in
+/// `VALUES`.
 fn ignores_values(versioning: &str, variant: Variant) -> bool {
     let text = format!(
         "format = 1\ncluster = {{ nodes = 4, n = 3, r = 2, w = 2, versioning = '{versioning}' }}\n\
