@@ -22,7 +22,7 @@ use dynamo_protocol::versions::Incarnation;
 use serde_json::Value as Json;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Output;
 
 /// Runs `dynamo audit --json` on `journal`, and returns the exit code and the parsed output.
 pub(crate) fn audit(journal: &Path) -> (Option<i32>, Json) {

@@ -3,7 +3,7 @@
 
 use crate::support::{Ended, command, finish};
 use serde_json::Value;
-use std::process::{Command, Output, Stdio};
+use std::process::{Command, Stdio};
 
 const QUESTION: &[&str] = &["--n", "2", "--r", "1", "--w", "1"];
 

@@ -12,7 +12,6 @@ use dynamo_shell::cluster::ClusterTable;
 use std::collections::HashSet;
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
@@ -80,7 +79,7 @@ fn checked(table: &str) -> Settings {
 #[test]
 fn what_runs_can_be_checked() {
     let read = |file: &str| fs::read_to_string(Path::new(ROOT).join(file)).unwrap();
-    let help = crate::support::dynamo("node --help");
+    let help = dynamo("node --help");
     let folder = tempfile::tempdir().unwrap();
     let (configs, _) = Plan::default().on_free_ports(folder.path()).unwrap();
     for (source, text) in [

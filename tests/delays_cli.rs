@@ -5,7 +5,6 @@
 
 use crate::support::{command, dynamo, file, finish, out};
 use serde_json::Value;
-use std::process::Command;
 
 /// A scenario in which a node joins. It uses vector clocks, which the checker's coarse abstraction
 /// does not support. So only the searches with a bound on delays can give a result for it.

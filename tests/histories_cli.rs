@@ -6,7 +6,6 @@ use crate::support::{command, finish};
 use serde_json::Value;
 use std::fs;
 use std::io::Read as _;
-use std::process::Command;
 
 /// A history of one register: a write, and a concurrent read that returns the written value.
 const EVENTS: [&str; 4] = [
@@ -60,7 +59,7 @@ fn the_same_events_are_read_however_they_are_saved() {
     let wide: Vec<u8> =
         [0xFEFF].into_iter().chain(lines.encode_utf16()).flat_map(u16::to_le_bytes).collect();
     // The same events grouped by client, as if the clients' logs were concatenated.
-    let logs = [0, 2, 1, 3].map(|place| EVENTS[place]).join("\n");
+    let logs = [0, 2, 1, 3].map(|index| EVENTS[index]).join("\n");
     let half = format!("{lines}\n{}", &EVENTS[0][..30]);
     for history in [
         lines.clone().into_bytes(),

@@ -357,8 +357,8 @@ fn random(scenario: &Scenario, withheld: Withheld, compared: &mut Compared) -> R
         let mut left = MOST_ACTIONS;
         let mut next = |actions: &[Action]| {
             left = left.checked_sub(1)?;
-            let place = random.next_u64().checked_rem(actions.len() as u64)?;
-            Some(actions[place as usize].clone())
+            let index = random.next_u64().checked_rem(actions.len() as u64)?;
+            Some(actions[index as usize].clone())
         };
         watched.follow(&mut next, compared).map_err(|what| format!("seed {seed}, {what}"))
     })
@@ -372,7 +372,7 @@ fn the_history_agrees_with_the_model() {
     // `.ci/thorough`, compare all scenarios.
     let (stride, enough) = if dynamo_sample::is_thorough() { (1, 10) } else { (4, 0) };
     let is_taken =
-        |(place, (name, _)): &(usize, (String, _))| place % stride == 0 || name.ends_with("broken");
+        |(index, (name, _)): &(usize, (String, _))| index % stride == 0 || name.ends_with("broken");
     for (_, (name, scenario)) in worlds().into_iter().enumerate().filter(is_taken) {
         random(&scenario, Withheld::Nothing, &mut compared)
             .unwrap_or_else(|what| panic!("{name}: {what}"));

@@ -5,7 +5,7 @@ use crate::support::{dynamo, printed};
 use dynamo_models::analyses::promises::{Promise, table};
 use dynamo_models::scenario::Fault;
 use serde_json::Value;
-use std::process::{Command, Output};
+use std::process::Output;
 
 fn promises(arguments: &str) -> Output {
     dynamo(&format!("promises {arguments}"))
@@ -245,7 +245,7 @@ fn a_nodes_file_is_asked_about_the_loss_of_a_zone() {
         let file = folder.path().join("node.toml");
         std::fs::write(&file, text).unwrap();
         let flags = format!("--config {} --anti-entropy off --read-repair off", file.display());
-        let verdicts = |list: &Value| [0, 1, 2].map(|place| list[place]["verdict"].clone());
+        let verdicts = |list: &Value| [0, 1, 2].map(|index| list[index]["verdict"].clone());
         assert_eq!(verdicts(&json(&flags)["zones"]), expected, "{zones}");
         // Check the largest cluster only in thorough runs, because it takes longer than all the
         // others together.

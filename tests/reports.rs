@@ -7,7 +7,6 @@ use crate::support::root;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 const INDEX: &str = "README.md";
 

@@ -2,7 +2,7 @@
 //! Ctrl-C, and in each front end.
 #![cfg(feature = "lab")]
 
-use crate::support::{DYNAMO, command, dynamo_with, file, out};
+use crate::support::{command, dynamo_with, file, out};
 use dynamo::Limits;
 use dynamo_web::{Query, Work, cluster::Clusters};
 use rustix::process::{Pid, Signal, kill_process};
@@ -25,8 +25,8 @@ const PROVED: &str = "Proved of the model for any size (regular); the code follo
 /// Starts `dynamo check` on `LARGE`, and sends Ctrl-C after its second progress report. Returns the
 /// progress reports (from standard error) and the standard output.
 fn interrupted(name: &str, flags: &[&str]) -> (String, String) {
-    let mut command = command("check --threads 1 --timeout 3m");
-    command.arg(file(name, LARGE)).args(flags);
+    let mut command = command("check");
+    command.arg(file(name, LARGE)).args(["--threads", "1", "--timeout", "3m"]).args(flags);
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let mut status = String::new();
     for line in BufReader::new(child.stderr.as_mut().unwrap()).lines().map(Result::unwrap) {

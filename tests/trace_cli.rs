@@ -5,7 +5,7 @@
 use crate::support::{command, file, finish};
 use dynamo_models::scenario::{Mechanism, Scenario};
 use std::path::PathBuf;
-use std::process::{Command, Output};
+use std::process::Output;
 
 const SCENARIO: &str = r#"format = 1
 title = "Reads of one replica go backwards"

@@ -4,7 +4,6 @@
 #![cfg(feature = "lab")]
 
 use crate::support::{command, file, finish};
-use std::process::Command;
 
 /// A scenario in which last-writer-wins loses one of two concurrent puts, even without any fault.
 const CART: &str = r#"format = 1

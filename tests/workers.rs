@@ -9,8 +9,8 @@ use serde_json::Value;
 use std::io::Write;
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
-use std::process::{Child, Command, Output, Stdio};
-use std::time::{Duration, Instant};
+use std::process::{Child, Output, Stdio};
+use std::time::Duration;
 use std::{fs, thread};
 
 /// The scenarios to test. They include each kind of counterexample, a property that needs the

@@ -14,15 +14,15 @@ fn master() -> SocketAddr {
 
 pub(crate) fn start() -> Option<Servers> {
     let mut servers = Servers::new(&format!("--redis {} --wait 1", master()));
-    for place in 0..3 {
-        let folder = servers.folder.path().join(place.to_string());
+    for index in 0..3 {
+        let folder = servers.folder.path().join(index.to_string());
         std::fs::create_dir(&folder).expect("a folder");
-        let port = (PORT + place).to_string();
+        let port = (PORT + index).to_string();
         let mut arguments = vec!["--port", &port, "--appendonly", "yes", "--appendfsync", "always"];
         arguments.extend(["--save", "", "--bind", "127.0.0.1", "--repl-diskless-sync-delay", "0"]);
         let (folder, first) = (folder.display().to_string(), PORT.to_string());
         arguments.extend(["--dir", &folder]);
-        if place > 0 {
+        if index > 0 {
             arguments.extend(["--replicaof", "127.0.0.1", &first]);
         }
         let arguments: Vec<String> = arguments.into_iter().map(String::from).collect();

@@ -37,7 +37,7 @@ impl Logs {
     /// The puts and deletes, in the order in which a scenario numbers them.
     pub(super) fn writes(&self) -> impl Iterator<Item = (Place, &Request)> {
         let writes = self.entries().filter(|(_, request, _)| request.is_write());
-        writes.map(|(place, request, _)| (place, request))
+        writes.map(|(index, request, _)| (index, request))
     }
 
     pub(super) fn failures(&self) -> usize {

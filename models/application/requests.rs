@@ -40,7 +40,7 @@ pub(super) fn lines_of_run(run: &Trace, replies: &[Replies]) -> Vec<String> {
 /// Describes each request of `logs` in one line, client by client. This is for answers for which no
 /// real run was found, so that the order of the requests is unknown.
 pub(super) fn lines_of_ending(logs: &Logs) -> Vec<String> {
-    logs.entries().map(|(place, request, _)| line(place, request, &logs.reply(place))).collect()
+    logs.entries().map(|(index, request, _)| line(index, request, &logs.reply(index))).collect()
 }
 
 /// Formats one request with its reply, such as `c0.2 put "n" = "1": stored`.

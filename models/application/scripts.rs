@@ -236,7 +236,7 @@ fn end_of_get(answer: Option<&message::Answer>, logs: &Logs) -> Result<Vec<Strin
             let values = siblings.iter().filter_map(|sibling| sibling.value.as_ref());
             let returned = BTreeSet::from_iter(values.map(ToString::to_string));
             let puts = value_names(logs).into_iter().filter(|(_, name)| returned.contains(name));
-            Ok(logs.values(puts.map(|(place, _)| place)))
+            Ok(logs.values(puts.map(|(index, _)| index)))
         }
         Some(message::Answer::NotFound { .. }) => Ok(Vec::new()),
         _ => Err(Failed::NotApplied),

@@ -40,8 +40,8 @@ impl Continuations {
         let own = self.ends.len() as u32;
         self.successors[begin..].sort_unstable();
         let mut kept = begin;
-        for place in begin..self.successors.len() {
-            let to = self.successors[place];
+        for index in begin..self.successors.len() {
+            let to = self.successors[index];
             if to != own && (kept == begin || self.successors[kept - 1] != to) {
                 self.successors[kept] = to;
                 kept += 1;

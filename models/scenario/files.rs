@@ -66,8 +66,8 @@ impl Scenario {
     pub fn find(folder: impl AsRef<Path>, name: &str) -> Result<PathBuf, ScenarioError> {
         let folder = folder.as_ref();
         let mut files = files(folder)?;
-        if let Some(place) = files.iter().position(|file| Self::name_of(file) == name) {
-            return Ok(files.swap_remove(place));
+        if let Some(index) = files.iter().position(|file| Self::name_of(file) == name) {
+            return Ok(files.swap_remove(index));
         }
         let names: Vec<String> = files.iter().map(|file| Self::name_of(file)).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();

@@ -34,9 +34,9 @@ fn normalise_value(key: &str, value: &mut DeValue<'_>) {
 /// because they are case-sensitive.
 fn step(text: &str) -> String {
     let mut words = Vec::new();
-    for (place, word) in text.split_whitespace().enumerate() {
+    for (index, word) in text.split_whitespace().enumerate() {
         let is_of_cart = words.first().is_some_and(|it| it == "add" || it == "remove");
-        let is_name = place == 1 || (is_of_cart && place == 3);
+        let is_name = index == 1 || (is_of_cart && index == 3);
         let (name, rest) =
             word.split_at(if is_name { word.find('@').unwrap_or(word.len()) } else { 0 });
         words.push(format!("{name}{}", plain(rest)));

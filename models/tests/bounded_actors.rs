@@ -71,10 +71,10 @@ fn stateright_counts_the_states_of_the_bounded_cluster_model() {
 fn the_encodings_give_the_same_verdicts_within_a_bound() {
     let mut seen = Vec::new();
     let small = suite_up_to(150).into_iter().map(|it| it.1);
-    for (place, mut scenario) in small.chain([named("reap-livelock")]).enumerate() {
+    for (index, mut scenario) in small.chain([named("reap-livelock")]).enumerate() {
         scenario.set_delays(1).unwrap();
         let ours = statuses(crate::verdicts_only(&scenario));
-        let engine = [Engine::StaterightBfs, Engine::StaterightDfs, Engine::Dynamo][place % 3];
+        let engine = [Engine::StaterightBfs, Engine::StaterightDfs, Engine::Dynamo][index % 3];
         let actors = crate::verdicts_only(&scenario).encoding(Encoding::Actor).engine(engine);
         assert_eq!(statuses(actors), ours, "{}", scenario.title);
         seen.extend(ours);

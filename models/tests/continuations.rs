@@ -204,10 +204,10 @@ fn what_was_given_up_is_not_known() {
         let mut state = model.initial();
         for step in 0..12 {
             let actions = model.actions(&state);
-            let Some(place) = fingerprint(&(walk, step)).checked_rem(actions.len() as u64) else {
+            let Some(index) = fingerprint(&(walk, step)).checked_rem(actions.len() as u64) else {
                 break;
             };
-            state = model.step(&state, &actions[place as usize]);
+            state = model.step(&state, &actions[index as usize]);
         }
         let mut known = Known::default();
         known.keep_to(limits, Instant::now());

@@ -58,7 +58,7 @@ fn the_generator_varies_each_key_of_the_language_or_gives_a_reason() {
         is_sometimes_absent || all.iter().any(|(_, value)| *value != all.first().unwrap().1)
     };
     let of_scenarios =
-        SCHEMA.iter().filter(|(place, _)| !place.contains("exhibit") && !place.contains("museum"));
+        SCHEMA.iter().filter(|(table, _)| !table.contains("exhibit") && !table.contains("museum"));
     for key in of_scenarios.flat_map(|(_, keys)| *keys).filter(|key| **key != "format") {
         let has_reason = NEVER_DRAWN.iter().any(|(keys, _)| keys.contains(key));
         assert_ne!(varies(key), has_reason, "{key}");

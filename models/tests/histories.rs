@@ -200,8 +200,8 @@ fn where_the_checker_finds_nothing_the_judge_finds_nothing() {
                 dice = dice
                     .wrapping_mul(6_364_136_223_846_793_005)
                     .wrapping_add(1_442_695_040_888_963_407);
-                let Some(place) = (dice >> 33).checked_rem(actions.len() as u64) else { break };
-                trace.push(actions[place as usize].clone());
+                let Some(index) = (dice >> 33).checked_rem(actions.len() as u64) else { break };
+                trace.push(actions[index as usize].clone());
             }
             let refuted = refuted(&trace, false);
             for &(property, expected) in &scenario.expect {

@@ -5,7 +5,7 @@ use crate::named;
 use dynamo_engine as engine;
 use dynamo_models::check::{Options, Verdict, check};
 use dynamo_models::cluster_model::ClusterModel;
-use dynamo_models::scenario::{Property, Scenario};
+use dynamo_models::scenario::Property;
 use dynamo_models::search::{self, Duty, Goal, Limits, Marks, Space, Spill};
 use dynamo_models::trace::{
     Found, Lasso, Trace, TraceFile, counterexample, mermaid, replay_on_core, svg, text,
@@ -97,7 +97,7 @@ impl Graph {
     fn has_lasso(&self) -> bool {
         let reachable = Vec::from_iter(self.after(0, &|_| true).into_iter().chain([0]));
         (1..1_u32 << reachable.len()).any(|set| {
-            let is_in = |place: &usize| set >> place & 1 == 1;
+            let is_in = |index: &usize| set >> index & 1 == 1;
             let states =
                 BTreeSet::from_iter((0..reachable.len()).filter(is_in).map(|it| reachable[it]));
             let is_within = |step: &Step| step.1 != 0 && states.contains(&step.0);

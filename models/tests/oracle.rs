@@ -275,7 +275,7 @@ impl World {
     fn has_order(&self, state: &State, placed: Set, held: Set) -> bool {
         let gets = state.readers.iter().enumerate().flat_map(|(reader, it)| {
             let first = self.puts + self.gets[..reader].iter().sum::<u8>() as usize;
-            it.returned.iter().enumerate().map(move |(place, told)| (first + place, *told))
+            it.returned.iter().enumerate().map(move |(index, told)| (first + index, *told))
         });
         let mut left = gets.filter(|(id, _)| placed >> id & 1 == 0).peekable();
         if left.peek().is_none() {

@@ -24,19 +24,19 @@ fn check_all(scenarios: &[(String, Scenario)]) -> Vec<Report> {
     std::thread::scope(|scope| {
         for _ in 0..std::thread::available_parallelism().map_or(1, usize::from) {
             scope.spawn(|| {
-                while let Some((place, (name, scenario))) = {
-                    let place = next.fetch_add(1, Ordering::Relaxed);
-                    scenarios.get(place).map(|scenario| (place, scenario))
+                while let Some((index, (name, scenario))) = {
+                    let index = next.fetch_add(1, Ordering::Relaxed);
+                    scenarios.get(index).map(|scenario| (index, scenario))
                 } {
                     let report = as_test(Check::new(scenario)).run();
                     let report = report.unwrap_or_else(|error| panic!("{name}: {error}"));
-                    reports.lock().expect("no panic").push((place, report));
+                    reports.lock().expect("no panic").push((index, report));
                 }
             });
         }
     });
     let mut reports = reports.into_inner().expect("no panic");
-    reports.sort_by_key(|(place, _)| *place);
+    reports.sort_by_key(|(index, _)| *index);
     reports.into_iter().map(|(_, report)| report).collect()
 }
 

@@ -105,14 +105,14 @@ fn with_headings(mut verb: Command) -> Command {
         .flat_map(|(heading, flags)| flags.split(' ').map(move |flag| (flag, Some(*heading))))
         .filter(|(flag, _)| !common.split(' ').any(|it| it == *flag));
     let flags = common.split(' ').map(|flag| (flag, None)).chain(others);
-    for (place, (flag, heading)) in flags.enumerate() {
+    for (index, (flag, heading)) in flags.enumerate() {
         let arg = verb.get_arguments().find(|arg| arg.get_long() == Some(flag));
         let Some(id) = arg.map(|arg| arg.get_id().clone()) else { continue };
         // clap prints headings in the order of their first options, and `mut_arg` moves an option
         // to the end of the list. So the order of this loop sets the order of the headings.
         verb = verb.mut_arg(id, |arg| match heading {
-            Some(heading) => arg.display_order(place).help_heading(heading).hide_short_help(true),
-            None => shortened(arg).display_order(place),
+            Some(heading) => arg.display_order(index).help_heading(heading).hide_short_help(true),
+            None => shortened(arg).display_order(index),
         });
     }
     let end = verb.get_after_help().map(ToString::to_string).unwrap_or_default();

@@ -51,7 +51,7 @@ fn lacks_owner(answer: &Option<Answer>) -> bool {
 
 impl Gets<'_> {
     fn waits_for(&self, node: SocketAddr) -> bool {
-        self.open.values().any(|(asked, place)| *asked == node && !is_result(&self.answers[*place]))
+        self.open.values().any(|(asked, index)| *asked == node && !is_result(&self.answers[*index]))
     }
 }
 
@@ -188,10 +188,10 @@ impl Client {
         self.current = node;
         self.poll_members(node)?;
         let mut sent = Batch::with_capacity(gets.missing);
-        for (place, key) in gets.keys.iter().enumerate() {
-            if !is_result(&gets.answers[place]) {
+        for (index, key) in gets.keys.iter().enumerate() {
+            if !is_result(&gets.answers[index]) {
                 let request = self.get_request(key, gets.quorum);
-                gets.open.insert(request.id, (node, place));
+                gets.open.insert(request.id, (node, index));
                 let frame = Frame::Request(request);
                 self.caller.queue(node, &frame)?;
                 sent.push(Outgoing::Frame(frame));
@@ -201,12 +201,12 @@ impl Client {
     }
 
     fn take(&mut self, gets: &mut Gets<'_>, id: RequestId, answer: Answer) {
-        let Some((node, place)) = gets.open.remove(&id) else { return };
-        if is_result(&gets.answers[place]) {
+        let Some((node, index)) = gets.open.remove(&id) else { return };
+        if is_result(&gets.answers[index]) {
             return;
         }
-        (gets.answers[place], self.current) = (Some(answer), node);
-        match is_result(&gets.answers[place]) {
+        (gets.answers[index], self.current) = (Some(answer), node);
+        match is_result(&gets.answers[index]) {
             true => gets.missing -= 1,
             false => self.turn_away(),
         }

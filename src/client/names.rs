@@ -142,8 +142,8 @@ impl Shared {
         self.lookups.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn record(&self, place: usize, found: Vec<SocketAddr>) {
-        let lookup = &mut self.lookups()[place];
+    fn record(&self, index: usize, found: Vec<SocketAddr>) {
+        let lookup = &mut self.lookups()[index];
         lookup.resolves = Some(!found.is_empty());
         if !found.is_empty() {
             lookup.addresses = found;
@@ -160,17 +160,17 @@ impl Names {
     fn watch_with(hosts: &[Host], look_up: fn(&Host) -> Vec<SocketAddr>) -> Names {
         let lookups = Mutex::new(vec![Lookup::default(); hosts.len()]);
         let shared = Arc::new(Shared { lookups, has_news: Condvar::new() });
-        for (place, host) in hosts.iter().enumerate() {
+        for (index, host) in hosts.iter().enumerate() {
             let (weak, name) = (Arc::downgrade(&shared), host.clone());
             let repeat = move || {
                 while weak.strong_count() > 0 {
                     let found = look_up(&name);
-                    weak.upgrade().inspect(|shared| shared.record(place, found));
+                    weak.upgrade().inspect(|shared| shared.record(index, found));
                     thread::sleep(LOOK_UP_EVERY);
                 }
             };
             if matches!(host, Host::Literal(_)) || thread::Builder::new().spawn(repeat).is_err() {
-                shared.record(place, look_up(host));
+                shared.record(index, look_up(host));
             }
         }
         Names { hosts: hosts.into(), shared }

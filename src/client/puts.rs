@@ -158,11 +158,11 @@ impl Client {
             let failure = sent
                 .and_then(|()| self.await_puts(&mut watches, has_choice, outcomes, &mut open))
                 .err();
-            for (id, (node, place)) in open {
+            for (id, (node, index)) in open {
                 self.current = node;
                 self.lost(node);
                 let doubt = failure.as_ref().map_or(Doubt::NoAnswer, |it| Doubt::Io(copy(it)));
-                outcomes[place] = (id, Err(self.doubt(place, doubt)));
+                outcomes[index] = (id, Err(self.doubt(index, doubt)));
             }
             failure.map_or(Ok(()), Err)?;
         }
@@ -182,7 +182,7 @@ impl Client {
         tried: &mut [Candidates],
     ) -> io::Result<Batch<Share>> {
         let mut left =
-            Batch::from_iter((0..puts.len()).filter(|place| can_move(&outcomes[*place])));
+            Batch::from_iter((0..puts.len()).filter(|index| can_move(&outcomes[*index])));
         let mut shares = Batch::<Share>::new();
         while let Some(&first) = left.first() {
             let mut nodes = self.candidates(&puts[first].key, true)?;
@@ -191,23 +191,23 @@ impl Client {
             let mut silent = nodes.clone();
             let chosen = self.choose(&mut nodes)?;
             silent.retain(|node| !nodes.contains(node) && Some(*node) != chosen);
-            left.iter().for_each(|place| tried[*place].extend_from_slice(&silent));
+            left.iter().for_each(|index| tried[*index].extend_from_slice(&silent));
             let Some(node) = chosen else {
                 left.remove(0);
                 continue;
             };
-            let owns = |place: usize| {
-                self.routing.as_ref().is_some_and(|it| it.owns(node, &puts[place].key, true))
+            let owns = |index: usize| {
+                self.routing.as_ref().is_some_and(|it| it.owns(node, &puts[index].key, true))
             };
             let forwards = left.len() > 1 && !owns(first);
-            let fits = |place: &usize| {
-                *place == first || (!tried[*place].contains(&node) && (forwards || owns(*place)))
+            let fits = |index: &usize| {
+                *index == first || (!tried[*index].contains(&node) && (forwards || owns(*index)))
             };
             let places;
             (places, left) = left.into_iter().partition(fits);
-            places.iter().for_each(|place| tried[*place].push(node));
+            places.iter().for_each(|index| tried[*index].push(node));
             if self.is_too_old(node, true)? {
-                places.iter().for_each(|place| refuse([&mut outcomes[*place]], Refusal::NoLevels));
+                places.iter().for_each(|index| refuse([&mut outcomes[*index]], Refusal::NoLevels));
                 left.extend(places);
             } else if let Some(share) = shares.iter_mut().find(|share| share.node == node) {
                 // Add the puts to the node's existing share, because each share gets its own
@@ -235,17 +235,17 @@ impl Client {
         self.poll_members(share.node)?;
         self.caller.address_puts(share.node, share.addressee);
         let mut sent = Batch::with_capacity(share.places.len());
-        for &place in &share.places {
-            let Put { key, value, context, after } = puts[place];
-            self.last = self.sessions.of_put(share.node, place).id_of_put(after);
+        for &index in &share.places {
+            let Put { key, value, context, after } = puts[index];
+            self.last = self.sessions.of_put(share.node, index).id_of_put(after);
             let (id, quorum) = (self.last, self.quorum(true));
             let request = || {
                 let operation = Operation::Put { context: context.clone(), value: value.clone() };
                 Request { id, key: key.clone(), operation, quorum }
             };
             self.recorded = self.recorder.as_ref().map(|it| it.call(&request())).transpose()?;
-            open.insert(id, (share.node, place));
-            let outgoing = match &bodies[place] {
+            open.insert(id, (share.node, index));
+            let outgoing = match &bodies[index] {
                 Some(body) => Outgoing::LargePut(id, body.clone()),
                 None => Outgoing::Frame(Frame::Request(request())),
             };
@@ -276,10 +276,10 @@ impl Client {
             match self.listen(watches, until, is_open)? {
                 Event::Reply(id, answer) => {
                     self.record(Some(&answer))?;
-                    let Some((node, place)) = open.remove(&id) else { continue };
+                    let Some((node, index)) = open.remove(&id) else { continue };
                     self.current = node;
-                    outcomes[place] = (id, self.result(place, id, answer));
-                    if can_move(&outcomes[place]) {
+                    outcomes[index] = (id, self.result(index, id, answer));
+                    if can_move(&outcomes[index]) {
                         self.turn_away();
                     }
                 }

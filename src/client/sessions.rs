@@ -33,14 +33,14 @@ impl Sessions {
         &mut self.groups[0][0]
     }
 
-    /// Returns the session for a put to `node`. `place` is the index of the put in its batch.
-    pub(super) fn of_put(&mut self, node: SocketAddr, place: usize) -> &mut Session {
+    /// Returns the session for a put to `node`. `index` is the index of the put in its batch.
+    pub(super) fn of_put(&mut self, node: SocketAddr, index: usize) -> &mut Session {
         self.renew_forgotten();
         let group = &mut self.groups[self.group_of.get(&node).copied().unwrap_or(0)];
-        while group.len() <= place {
+        while group.len() <= index {
             group.push(group[0].fork());
         }
-        &mut group[place]
+        &mut group[index]
     }
 
     pub(super) fn knows_clock_of(&self, node: SocketAddr) -> bool {

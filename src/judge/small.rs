@@ -65,8 +65,8 @@ impl Puts {
 impl fmt::Display for Puts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(if self.is_empty() { "nothing" } else { "" })?;
-        self.iter().enumerate().try_for_each(|(place, put)| {
-            let gap = if place == 0 { "" } else { " " };
+        self.iter().enumerate().try_for_each(|(index, put)| {
+            let gap = if index == 0 { "" } else { " " };
             write!(f, "{gap}v{}", put + 1)
         })
     }

@@ -97,9 +97,9 @@ fn lists_statistics<'a>(rows: &[Row<'a>]) -> bool {
         // Treat a percentage as a percentile label only in the first cell, or in a table of two
         // columns. Elsewhere it may be a measurement, such as the CPU load.
         let is_share =
-            |place, cell: &str| cell.ends_with('%') && (place == 0 || row.cells.len() == 2);
+            |index, cell: &str| cell.ends_with('%') && (index == 0 || row.cells.len() == 2);
         let mut cells = row.cells.iter().copied().enumerate();
-        cells.find(|(place, cell)| is_share(*place, cell) || is_statistic(cell))
+        cells.find(|(index, cell)| is_share(*index, cell) || is_statistic(cell))
     };
     let labels = Vec::from_iter(rows.iter().filter_map(label));
     2 * labels.len() > rows.len() && BTreeSet::from_iter(labels).len() > 1

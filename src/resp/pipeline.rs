@@ -13,11 +13,11 @@ const MAX_REPLY_BYTES: usize = 16 << 20;
 fn batches(accesses: &[Access<'_>]) -> Vec<Vec<usize>> {
     let (mut batches, mut counts) =
         (Vec::<Vec<usize>>::new(), HashMap::with_capacity(accesses.len()));
-    for (place, access) in accesses.iter().enumerate() {
+    for (index, access) in accesses.iter().enumerate() {
         let count: &mut usize = counts.entry(&access.key).or_default();
         match batches.get_mut(*count) {
-            Some(batch) => batch.push(place),
-            None => batches.push(vec![place]),
+            Some(batch) => batch.push(index),
+            None => batches.push(vec![index]),
         }
         *count += 1;
     }
@@ -29,9 +29,9 @@ impl Store<'_> {
     pub(crate) fn run(&mut self, accesses: &[Access<'_>]) -> Vec<Outcome> {
         let mut outcomes = Vec::from_iter(accesses.iter().map(|_| Ok(Reply::Nil)));
         for places in batches(accesses) {
-            let batch = Vec::from_iter(places.iter().map(|place| &accesses[*place]));
-            for (place, outcome) in places.into_iter().zip(self.run_batch(&batch)) {
-                outcomes[place] = outcome;
+            let batch = Vec::from_iter(places.iter().map(|index| &accesses[*index]));
+            for (index, outcome) in places.into_iter().zip(self.run_batch(&batch)) {
+                outcomes[index] = outcome;
             }
         }
         outcomes

@@ -185,7 +185,7 @@ impl Store<'_> {
         let may_write = writing.as_ref().is_none_or(|it| it.wait(self.deadline));
         let reads = self.read_all(&Vec::from_iter(batch.iter().map(|it| it.key.clone())));
         let (mut outcomes, mut writes) = (Vec::with_capacity(batch.len()), Vec::new());
-        for (place, (access, read)) in batch.iter().zip(reads).enumerate() {
+        for (index, (access, read)) in batch.iter().zip(reads).enumerate() {
             // A `SET` may go on even if its read is in doubt (only fallbacks answered, and found
             // nothing). Its put then replaces no version, and its reply does not depend on the
             // read.
@@ -193,7 +193,7 @@ impl Store<'_> {
             outcomes.push(match if is_set { versions(read) } else { certain_versions(read) } {
                 _ if access.is_write() && !may_write => Err(BLOCKED.into()),
                 Ok(versions) => {
-                    let (reply, write) = self.prepare(place, access, versions, began);
+                    let (reply, write) = self.prepare(index, access, versions, began);
                     writes.extend(write);
                     Ok(reply)
                 }
@@ -376,7 +376,7 @@ impl Store<'_> {
             let refused = keys.iter().zip(&mut reads).filter(|(_, read)| is_busy(read));
             let (keys, places): (Vec<Key>, Vec<_>) =
                 refused.map(|(key, it)| (key.clone(), it)).unzip();
-            places.into_iter().zip(get_all(&keys)).for_each(|(place, read)| *place = read);
+            places.into_iter().zip(get_all(&keys)).for_each(|(slot, read)| *slot = read);
         }
         if self.cluster.is_none() && self.follow_book() {
             return self.read_all(keys);

@@ -104,7 +104,7 @@ fn unescape(text: &[u8]) -> Option<(u8, &[u8])> {
     }
     let (letter, after) = text.split_first()?;
     let control = b"nrtba".iter().position(|it| it == letter);
-    Some((control.map_or(*letter, |place| b"\n\r\t\x08\x07"[place]), after))
+    Some((control.map_or(*letter, |index| b"\n\r\t\x08\x07"[index]), after))
 }
 
 const TOO_LONG: &str = "the command is too long";

@@ -45,15 +45,15 @@ impl<T: Copy + Ord + Add<Duration, Output = T>> GossipClock<T> {
 
     /// Adds `peer` to the candidates for gossip.
     pub fn add(&mut self, peer: NodeId) {
-        if let Err(place) = self.candidates.binary_search(&peer) {
-            self.candidates.insert(place, peer);
+        if let Err(index) = self.candidates.binary_search(&peer) {
+            self.candidates.insert(index, peer);
         }
     }
 
     /// Removes `peer` from the gossip candidates. Returns whether it was a candidate.
     pub fn remove(&mut self, peer: NodeId) -> bool {
-        let place = self.candidates.binary_search(&peer);
-        place.map(|place| self.candidates.remove(place)).is_ok()
+        let index = self.candidates.binary_search(&peer);
+        index.map(|index| self.candidates.remove(index)).is_ok()
     }
 
     /// When the clock ticks next; `None` if there is no peer to gossip with.

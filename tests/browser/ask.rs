@@ -5,7 +5,6 @@ use crate::served::Served;
 use dynamo_harness::internal::{command, finish};
 use dynamo_web::Query;
 use std::path::Path;
-use std::process::Command;
 
 /// Runs `dynamo check` on `file`, and returns its output with all whitespace collapsed to single
 /// spaces.

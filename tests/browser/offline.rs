@@ -6,7 +6,6 @@ use dynamo_harness::internal::{command, finish};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 /// The test skips scenarios with more states than this, unless `WHOLE` is set, as in
 /// `WHOLE=1 cargo test --test browser`.

@@ -6,7 +6,7 @@ use dynamo_harness::Serving;
 use dynamo_harness::internal::command;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 /// A running `dynamo web`.
 pub(crate) struct Served {

@@ -121,8 +121,8 @@ fn start_a_node_whose_records_are_damaged() {
     let data = cluster.configs[1].data.clone();
     for file in fs::read_dir(data.join("store")).unwrap().map(|it| it.unwrap().path()) {
         let mut bytes = fs::read(&file).unwrap();
-        if let Some(place) = bytes.windows(3).position(|it| it == b"v17") {
-            bytes[place] ^= 1;
+        if let Some(index) = bytes.windows(3).position(|it| it == b"v17") {
+            bytes[index] ^= 1;
             fs::write(file, bytes).unwrap();
         }
     }

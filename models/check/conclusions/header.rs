@@ -228,8 +228,8 @@ impl Report {
         rows.push((Label::Excluded, self.excluded().join(", ")));
         rows.extend(self.fairness().map(|fairness| (Label::Fairness, fairness)));
         let paragraphs = scenario.note.iter().flat_map(|note| note.trim().split("\n\n"));
-        for (place, paragraph) in paragraphs.enumerate() {
-            let label = if place == 0 { Label::Note } else { Label::More };
+        for (index, paragraph) in paragraphs.enumerate() {
+            let label = if index == 0 { Label::Note } else { Label::More };
             rows.push((label, joined(paragraph.split_whitespace(), " ")));
         }
         rows

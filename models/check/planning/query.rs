@@ -154,7 +154,7 @@ impl<'a> Query<'a> {
     ) {
         let mut models =
             Vec::from_iter(all.into_iter().flat_map(|it| it.in_order().into_iter().enumerate()));
-        models.sort_by_key(|(place, _)| *place);
+        models.sort_by_key(|(index, _)| *index);
         for model in models.into_iter().flat_map(|(_, it)| [it.clone(), it.clone().with_history()])
         {
             let is_outcome = model.scenario().sought().is_some();

@@ -75,27 +75,27 @@ where
         let ModelQuery { model, fairness } = self;
         let all = model.properties();
         let (liveness, others): (Vec<_>, Vec<_>) =
-            (0..all.len()).partition(|&place| all[place].expectation == Expectation::Eventually);
+            (0..all.len()).partition(|&index| all[index].expectation == Expectation::Eventually);
         let mut findings = Vec::from_iter(all.iter().map(Finding::undecided));
         let mut report = Report::empty();
         // Search at least once even without `always` or `sometimes` properties, because this search
         // counts the states.
         for places in others.chunks(MOST_PROPERTIES).chain(others.is_empty().then_some(&[][..])) {
-            let checked = Vec::from_iter(places.iter().map(|&place| all[place].clone()));
+            let checked = Vec::from_iter(places.iter().map(|&index| all[index].clone()));
             let name = format!(" {:?}", Vec::from_iter(checked.iter().map(|it| it.name)));
             let asked = Vec::from_iter((0..checked.len() as u8).map(Property::invariant));
             let space = ModelSpace::checking(model, checked);
             let found = pass(&space, &asked, &name, &mut settings, &mut search)?;
-            for (&place, &property) in places.iter().zip(&asked) {
-                findings[place].decide(&space, &found, property);
+            for (&index, &property) in places.iter().zip(&asked) {
+                findings[index].decide(&space, &found, property);
             }
             report.count(&found);
             if found.stopped == Some(Stopped::Interrupted) {
                 return Ok(Report { findings, ..report });
             }
         }
-        for place in liveness {
-            let finding = &mut findings[place];
+        for index in liveness {
+            let finding = &mut findings[index];
             if settings.only_invariants {
                 finding.verdict = Verdict::Inconclusive(
                     "this search cannot decide `eventually`; use a breadth-first one",
@@ -103,7 +103,7 @@ where
                 continue;
             }
             let name = format!(" eventually {:?} {}", finding.name, fairness.is_some());
-            let space = ModelSpace::until(model, all[place].condition, fairness);
+            let space = ModelSpace::until(model, all[index].condition, fairness);
             let found = pass(&space, &[LIVENESS], &name, &mut settings, &mut search)?;
             finding.decide(&space, &found, LIVENESS);
             if finding.verdict == Verdict::Holds && found.marks.has(CROSSED_BOUNDARY) {

@@ -62,12 +62,12 @@ fn ask_for_successors<S: Space>(
         Chunk::read(&layer.paths, &worker.folder, round)?.states(
             space,
             depth,
-            |place, _, state| {
+            |index, _, state| {
                 reaches.push(space.goal(state) != Goal::Missed);
-                if !reaches[place] && !ledger.runs.is_empty() {
+                if !reaches[index] && !ledger.runs.is_empty() {
                     space.successors(state, &mut Marks::default(), &mut |action, after| {
                         if !space.is_fault(action) {
-                            outbox.ask(space.fingerprint(after), Ticket::new(number, place, 0, 0));
+                            outbox.ask(space.fingerprint(after), Ticket::new(number, index, 0, 0));
                         }
                     });
                 }
@@ -95,8 +95,8 @@ fn move_to_a_run<S: Space>(
         worker.heed_limits()?;
         let (mut moving, mut staying) = (Chunk::default(), Chunk::default());
         let chunk = Chunk::read(&ledger.layers[depth].paths, &worker.folder, round)?;
-        chunk.paths(depth, |place, path, _| {
-            if reaches[place] { &mut moving } else { &mut staying }.push(path);
+        chunk.paths(depth, |index, path, _| {
+            if reaches[index] { &mut moving } else { &mut staying }.push(path);
             Continue(())
         });
         paths.push(&worker.folder, &encode(&staying))?;

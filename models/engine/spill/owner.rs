@@ -96,8 +96,8 @@ impl Recent {
     /// `outbox`. The first loop has no branches, so that the CPU can overlap its memory accesses.
     pub(super) fn ask(&mut self, steps: &mut Vec<(u128, Ticket)>, outbox: &mut Outbox) {
         let mut kept = 0;
-        for place in 0..steps.len() {
-            let step @ (fingerprint, _) = steps[place];
+        for index in 0..steps.len() {
+            let step @ (fingerprint, _) = steps[index];
             let slot = &mut self.0[(fingerprint >> 64) as usize % RECENT];
             steps[kept] = step;
             kept += usize::from(std::mem::replace(slot, fingerprint as u64) != fingerprint as u64);

@@ -40,11 +40,11 @@ impl SegmentList {
     pub(super) fn read<'a>(
         &'a self,
         folder: &Folder,
-        place: usize,
+        index: usize,
         buffer: &'a mut Vec<u8>,
     ) -> Result<&'a [u8], SpillError> {
-        let Some(&(end, sum)) = self.segments.get(place) else { return Ok(&[]) };
-        let start = place.checked_sub(1).map_or(0, |before| self.segments[before].0);
+        let Some(&(end, sum)) = self.segments.get(index) else { return Ok(&[]) };
+        let start = index.checked_sub(1).map_or(0, |before| self.segments[before].0);
         if start == end {
             return Ok(&[]);
         }

@@ -208,9 +208,9 @@ fn witness(model: &Model, state: &State, formula: &Formula, given: &[Element]) -
 /// `sizes`.
 fn facts(model: &Model, symbol: SymbolId, sizes: &[Element]) -> Vec<Fact> {
     let mut facts = vec![(symbol, Arguments::default())];
-    for (place, &sort) in model.symbols[symbol].parameters.iter().enumerate() {
+    for (index, &sort) in model.symbols[symbol].parameters.iter().enumerate() {
         let with = |mut fact: Fact, element| {
-            fact.1[place] = element;
+            fact.1[index] = element;
             fact
         };
         facts =

@@ -241,6 +241,6 @@ fn in_parallel<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> 
             joined.flat_map(|it| it.unwrap_or_else(|panic| std::panic::resume_unwind(panic))),
         )
     });
-    results.sort_by_key(|(place, _)| *place);
+    results.sort_by_key(|(index, _)| *index);
     results.into_iter().map(|(_, result)| result).collect()
 }

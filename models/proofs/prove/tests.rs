@@ -60,11 +60,11 @@ fn installed_solvers_refute_an_obligation_without_any_one_guard_or_axiom() {
 
 fn needs_every_guard_and_axiom(whole: &Model) {
     let mut weakened = Vec::new();
-    for (place, action) in whole.actions.iter().enumerate() {
+    for (index, action) in whole.actions.iter().enumerate() {
         for guard in 0..action.guards.len() {
             let mut model = whole.clone();
-            let dropped = model.actions[place].guards.remove(guard).claim.name;
-            weakened.push((format!("{}.{dropped}", action.name), model, Some(place)));
+            let dropped = model.actions[index].guards.remove(guard).claim.name;
+            weakened.push((format!("{}.{dropped}", action.name), model, Some(index)));
         }
     }
     // Both `changes.ivy` and `handover.ivy` include `views.ivy`. Skip its axioms for

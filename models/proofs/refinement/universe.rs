@@ -34,9 +34,9 @@ impl<T> Sort<T> {
     where
         T: PartialEq,
     {
-        let place = self.0.iter().position(|other| *other == item).unwrap_or(self.0.len());
-        self.0.extend((place == self.0.len()).then_some(item));
-        place as Element
+        let index = self.0.iter().position(|other| *other == item).unwrap_or(self.0.len());
+        self.0.extend((index == self.0.len()).then_some(item));
+        index as Element
     }
 
     pub(super) fn get(&self, element: Element) -> &T {

@@ -87,7 +87,7 @@ fn every_mistake_is_noticed() {
             && mistake.caught_by != Catcher::Hidden
             && !outdated.iter().any(|line| line.starts_with(&format!("{}: ", mistake.name)))
     };
-    let numbered = all.iter().enumerate().map(|(place, mistake)| (place + 1, mistake));
+    let numbered = all.iter().enumerate().map(|(index, mistake)| (index + 1, mistake));
     let asked: Vec<_> = numbered.filter(is_asked).collect();
     assert!(!asked.is_empty(), "MISTAKE and SHARE select no mistake");
 
@@ -143,16 +143,16 @@ fn no_reduction_hides_a_mistake() {
     copy.build(&RUNNER);
     for file in std::fs::read_dir(workspace.join("models/tests/mistakes/hidden")).unwrap() {
         let file = file.unwrap().path();
-        let place = all.iter().position(|it| *it.name == *file.file_stem().unwrap()).unwrap();
-        if !all[place].is_selected(place + 1) {
+        let index = all.iter().position(|it| *it.name == *file.file_stem().unwrap()).unwrap();
+        if !all[index].is_selected(index + 1) {
             continue;
         }
         let (verdicts, coarse) = copy.answers(0, &file);
-        assert_eq!(coarse.is_empty(), all[place].name == STOPS_A_CHANGE, "{file:?}: {coarse}");
+        assert_eq!(coarse.is_empty(), all[index].name == STOPS_A_CHANGE, "{file:?}: {coarse}");
         assert!(verdicts.contains(": holds") && !coarse.contains("Broken"), "{file:?}");
-        let (verdicts, coarse) = copy.answers(place + 1, &file);
+        let (verdicts, coarse) = copy.answers(index + 1, &file);
         assert!(!verdicts.contains(": holds") && !coarse.contains(": holds"), "{file:?}");
-        for (_, premise) in ONLY_BY_PREMISE.iter().filter(|it| it.0 == all[place].name) {
+        for (_, premise) in ONLY_BY_PREMISE.iter().filter(|it| it.0 == all[index].name) {
             assert!(coarse.contains(premise), "only this premise shows it: {premise}");
         }
     }
@@ -197,16 +197,16 @@ fn by_check(copy: &Copy, asked: &[(usize, &Mistake)]) -> Vec<Found> {
     std::thread::scope(|scope| {
         for _ in 0..std::thread::available_parallelism().map_or(1, usize::from) {
             scope.spawn(|| {
-                while let Some((place, (number, mistake))) = {
-                    let place = next.fetch_add(1, Ordering::Relaxed);
-                    asked.get(place).map(|mistake| (place, mistake))
+                while let Some((index, (number, mistake))) = {
+                    let index = next.fetch_add(1, Ordering::Relaxed);
+                    asked.get(index).map(|mistake| (index, mistake))
                 } {
                     if mistake.caught_by > Catcher::Check {
                         continue;
                     }
                     let noticed = copy.check(*number, mistake).map(|said| (Catcher::Check, said));
                     tell(mistake, &noticed);
-                    found.lock().expect("no panic")[place] = noticed;
+                    found.lock().expect("no panic")[index] = noticed;
                 }
             });
         }

@@ -91,9 +91,9 @@ impl Plain {
                 results.insert(world.clients.into_iter().map(|client| client.seen).collect());
                 continue;
             }
-            for place in 0..world.network.len() {
+            for index in 0..world.network.len() {
                 let mut after = world.clone();
-                let input = after.network.remove(place);
+                let input = after.network.remove(index);
                 plain.handle(&mut after, input);
                 next.push(after);
             }
@@ -223,9 +223,9 @@ fn a_plain_search_of_drawn_applications_agrees() {
         for (number, name) in (0..).zip(CONDITIONS) {
             application = application.always(name, move |results| class(results) != number);
         }
-        for (place, results) in real.iter().enumerate() {
+        for (index, results) in real.iter().enumerate() {
             application =
-                application.sometimes(format!("real {place}").leak(), move |all| all == results);
+                application.sometimes(format!("real {index}").leak(), move |all| all == results);
         }
         let report = application.run().unwrap();
         for (number, finding) in (0..).zip(report.findings()) {

@@ -8,7 +8,6 @@ mod changes;
 mod coarse;
 mod later;
 mod messages;
-mod old_random;
 mod outcomes;
 mod packed;
 mod random;

@@ -55,10 +55,10 @@ fn walk(name: &str, model: &ClusterModel, most: usize) -> usize {
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn the_packed_model_takes_the_steps_of_the_cluster_model() {
     let (most, mut compared) = (if is_whole() { usize::MAX } else { 500 }, 0);
-    for (place, (name, scenario)) in suite_up_to(u64::MAX).into_iter().enumerate() {
+    for (index, (name, scenario)) in suite_up_to(u64::MAX).into_iter().enumerate() {
         let model = ClusterModel::new(&scenario).expect("a model");
         compared += walk(&name, &model.clone().up_to_symmetry(), most);
-        compared += match place % 2 {
+        compared += match index % 2 {
             0 => walk(&name, &model.with_history(), 100),
             _ => walk(&name, &model.without_pruning(), 100),
         };

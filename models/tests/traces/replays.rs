@@ -52,15 +52,15 @@ fn every_action_has_a_name_of_its_own_and_explains_itself_as_it_steps() {
     let mut compared = 0;
     for seed in 0..300 {
         let trace = wander(&model, seed);
-        for place in 0..trace.steps.len() {
-            let before = trace.before(place);
+        for index in 0..trace.steps.len() {
+            let before = trace.before(index);
             let actions = model.actions(before);
             let names: Vec<ActionName> = actions.iter().map(ActionName::of).collect();
             for (i, name) in names.iter().enumerate() {
                 assert!(!names[..i].contains(name), "two actions are called {name:?}");
             }
             compared += names.len();
-            let step = &trace.steps[place];
+            let step = &trace.steps[index];
             assert!(model.step(before, &step.action) == step.after);
         }
         again(&trace);
@@ -72,15 +72,15 @@ fn every_action_has_a_name_of_its_own_and_explains_itself_as_it_steps() {
 fn a_digest_differs_when_the_node_does() {
     let trace = faulty();
     for node in 0..trace.nodes() {
-        for place in 1..trace.steps.len() {
-            let (a, b) = (&trace.steps[place - 1], &trace.steps[place]);
+        for index in 1..trace.steps.len() {
+            let (a, b) = (&trace.steps[index - 1], &trace.steps[index]);
             let process =
                 |step: &dynamo_models::trace::Step| step.after.nodes[node].process.clone();
             assert_eq!(
                 process(a) == process(b),
                 a.digests[node] == b.digests[node],
                 "n{node} around step {}",
-                place + 1
+                index + 1
             );
         }
     }

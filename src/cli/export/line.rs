@@ -178,7 +178,7 @@ impl Entry {
         ensure!(bytes <= MAX_OBJECT_BYTES, "its values have more than {MAX_OBJECT_BYTES} bytes");
         self.values.iter().try_fold(empty.clone(), |all, value| {
             let hash = blake3::hash(&postcard::to_allocvec(&(&self.key, value))?);
-            let part = |place: usize| u64::from_le_bytes(hash.as_bytes().as_chunks().0[place]);
+            let part = |index: usize| u64::from_le_bytes(hash.as_bytes().as_chunks().0[index]);
             let actor =
                 Actor { node: NodeId(part(0)), incarnation: Incarnation(part(1)), epoch: Epoch(0) };
             let new = NewVersion::new(Dot { actor, counter: 1 }, Stamp(0));

@@ -322,14 +322,14 @@ fn of_one_family(args: &StatusArgs, mut addresses: Vec<SocketAddr>) -> Result<Ve
 fn members(args: &StatusArgs, known: &[SocketAddr]) -> Result<Option<Vec<SocketAddr>>> {
     let sealing = &args.sealing;
     let are_named = !args.nodes.is_empty() || std::env::var_os("DYNAMO_NODES").is_some();
-    for (place, &node) in known.iter().enumerate() {
+    for (index, &node) in known.iter().enumerate() {
         if let Some(status) = sealing.examine(node, Digests::Layout, PING_TIMEOUT)?
             && args.accepts(&status)
             && let Some(its) = &status.members
         {
             let mut members =
                 Vec::from_iter(addresses(&status, node).into_iter().map(|(_, at)| at));
-            let others = known[place + 1..].iter().filter(|it| are_named && !members.contains(it));
+            let others = known[index + 1..].iter().filter(|it| are_named && !members.contains(it));
             for (other, status) in
                 ask(sealing, &Vec::from_iter(others.copied()), Digests::Layout, PING_TIMEOUT)?
             {

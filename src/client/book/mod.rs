@@ -149,8 +149,8 @@ impl Book {
             self.members = ours.iter().flat_map(|it| it.members.all()).collect();
         }
         self.entries.resize_with(resolved.len(), Vec::new);
-        for (place, found) in resolved.iter().enumerate() {
-            self.entries[place] = self.follow_name(&self.entries[place], found, answers, &mut log);
+        for (index, found) in resolved.iter().enumerate() {
+            self.entries[index] = self.follow_name(&self.entries[index], found, answers, &mut log);
         }
         log
     }

@@ -385,11 +385,11 @@ impl Caller {
                 system::simulated(|system| system.send(socket, datagram));
                 continue;
             }
-            let Ok(place) = self.socket_for(datagram.to) else {
+            let Ok(index) = self.socket_for(datagram.to) else {
                 self.endpoint.counters.count("send-failed");
                 continue;
             };
-            let (_, socket) = &mut self.sockets[place];
+            let (_, socket) = &mut self.sockets[index];
             let batching = internal::last_batching(&self.endpoint);
             socket.queue(datagram.to, None, &datagram.bytes, batching, &mut self.endpoint.counters);
         }

@@ -72,17 +72,17 @@ impl Effect {
                 let mut next = values.to_vec();
                 next.retain(|value| !removes.contains(value));
                 if let Some(value) = adds
-                    && let Err(place) = next.binary_search(value)
+                    && let Err(index) = next.binary_search(value)
                 {
-                    next.insert(place, value.clone());
+                    next.insert(index, value.clone());
                 }
                 Some(next)
             }
             Effect::Member { element, is_add } => {
                 let mut next = values.to_vec();
                 match (next.binary_search(element), is_add) {
-                    (Err(place), true) => next.insert(place, element.clone()),
-                    (Ok(place), false) => _ = next.remove(place),
+                    (Err(index), true) => next.insert(index, element.clone()),
+                    (Ok(index), false) => _ = next.remove(index),
                     _ => {}
                 }
                 Some(next)

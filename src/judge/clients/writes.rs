@@ -311,8 +311,8 @@ impl Writes {
     /// Returns `writes` plus all writes that they replaced, in ascending order. Forgotten writes
     /// are left out.
     fn covered_by(&self, mut writes: Vec<Number>) -> Vec<Number> {
-        for place in 0..writes.len() {
-            if let Some(past) = self.get(writes[place]) {
+        for index in 0..writes.len() {
+            if let Some(past) = self.get(writes[index]) {
                 writes.extend(&past.covers);
             }
         }

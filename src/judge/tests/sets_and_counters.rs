@@ -105,13 +105,13 @@ fn is_linearizable(
     state: i64,
     tried: &mut BTreeSet<(u32, i64)>,
 ) -> bool {
-    let left = || (0..calls.len()).filter(|place| done >> place & 1 == 0);
-    let deadline = left().map(|place| calls[place].answered).min().unwrap_or(usize::MAX);
+    let left = || (0..calls.len()).filter(|index| done >> index & 1 == 0);
+    let deadline = left().map(|index| calls[index].answered).min().unwrap_or(usize::MAX);
     deadline == usize::MAX
         || tried.insert((done, state))
-            && left().filter(|place| calls[*place].called < deadline).any(|place| {
-                let next = calls[place].action.after(state);
-                next.is_some_and(|next| is_linearizable(calls, done | 1 << place, next, tried))
+            && left().filter(|index| calls[*index].called < deadline).any(|index| {
+                let next = calls[index].action.after(state);
+                next.is_some_and(|next| is_linearizable(calls, done | 1 << index, next, tried))
             })
 }
 

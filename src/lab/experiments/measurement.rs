@@ -262,9 +262,9 @@ impl<'a> Measurement<'a> {
     }
 
     /// Simulates `setup`, and returns the results of one staleness probe: the gets that start a
-    /// fixed delay after a put. `place` is the index of that delay in `setup.load.probes_ms`.
-    fn probe(&mut self, setup: &Setup, place: usize) -> Result<Probe> {
-        let probe = self.simulate(setup)?.probes.get(place).copied();
+    /// fixed delay after a put. `index` is the index of that delay in `setup.load.probes_ms`.
+    fn probe(&mut self, setup: &Setup, index: usize) -> Result<Probe> {
+        let probe = self.simulate(setup)?.probes.get(index).copied();
         probe.with_context(|| format!("{}: too few samples to try every delay", self.figure.name))
     }
 
@@ -344,8 +344,8 @@ impl<'a> Measurement<'a> {
             return Ok(cells.filter_map(point).collect());
         };
         let rows = (0..).zip(self.cells.iter().step_by(series.every));
-        let point = |(place, row): (u32, &Vec<Cell>)| match series.mark {
-            Mark::Bars(_) => Some((f64::from(place) + series.shift, row[column].number?)),
+        let point = |(index, row): (u32, &Vec<Cell>)| match series.mark {
+            Mark::Bars(_) => Some((f64::from(index) + series.shift, row[column].number?)),
             _ => Some((row[0].number?, row[column].number?)),
         };
         Ok(rows.filter_map(point).collect())

@@ -22,9 +22,9 @@ pub(super) fn are_joined(entries: &[Entry]) -> bool {
     let last: BTreeMap<_, usize> = entries.iter().map(|it| &it.process).zip(0..).collect();
     let mut end = 0;
     least < most
-        && times.windows(2).enumerate().any(|(place, two)| {
-            end = end.max(last[&entries[place].process]);
-            two[0] - two[1] > (most - least) / 100.0 || (end == place && two[0] >= two[1])
+        && times.windows(2).enumerate().any(|(index, two)| {
+            end = end.max(last[&entries[index].process]);
+            two[0] - two[1] > (most - least) / 100.0 || (end == index && two[0] >= two[1])
         })
 }
 
@@ -77,13 +77,13 @@ pub(super) fn overlapping(events: &[Event], ties: &[Range<usize>]) -> Vec<Event>
     let writes = |it: &&Event| matches!(&it.what, EventKind::Call(_, call) if !matches!(call, Operation::Read { .. }));
     let writer = |tie: &Range<usize>| events[tie.clone()].iter().find(writes);
     let kept = Vec::from_iter(ties.iter().map(|tie| writer(tie).unwrap_or(&events[tie.start])));
-    for (place, event) in events.iter().enumerate() {
-        let at = ties.partition_point(|tie| tie.end <= place);
-        let rank = match ties.get(at).filter(|tie| tie.contains(&place)) {
-            None => (place, 0),
+    for (index, event) in events.iter().enumerate() {
+        let at = ties.partition_point(|tie| tie.end <= index);
+        let rank = match ties.get(at).filter(|tie| tie.contains(&index)) {
+            None => (index, 0),
             Some(tie) if event.client == kept[at].client => (tie.start, 1),
             Some(tie) if matches!(event.what, EventKind::Call(..)) => {
-                let session = Name::unique(&event.client.to_string(), &place.to_string());
+                let session = Name::unique(&event.client.to_string(), &index.to_string());
                 sessions.insert(&event.client, session);
                 (tie.start, 0)
             }

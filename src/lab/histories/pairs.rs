@@ -16,11 +16,11 @@ pub(super) type Pairs = Vec<(usize, usize)>;
 pub(super) fn join(entries: &mut [Entry], caveats: &mut Caveats) -> Result<Pairs> {
     let (mut open, mut pairs) = (BTreeMap::new(), Pairs::new());
     let mut unanswered = Vec::new();
-    for place in 0..entries.len() {
-        let (before, rest) = entries.split_at_mut(place);
+    for index in 0..entries.len() {
+        let (before, rest) = entries.split_at_mut(index);
         let entry = &mut rest[0];
         if entry.r#type == Type::Invoke {
-            unanswered.extend(open.insert(entry.process.clone(), place));
+            unanswered.extend(open.insert(entry.process.clone(), index));
             continue;
         }
         let Some(called) = open.remove(&entry.process) else {
@@ -36,7 +36,7 @@ pub(super) fn join(entries: &mut [Entry], caveats: &mut Caveats) -> Result<Pairs
         call.is_final |= entry.is_final;
         call.key = call.key.take().or(entry.key.take());
         entry.key.clone_from(&call.key);
-        pairs.push((called, place));
+        pairs.push((called, index));
     }
     for call in unanswered.into_iter().chain(open.into_values()) {
         caveats.count(Cause::Unanswered, entries[call].line);

@@ -59,14 +59,14 @@ pub fn follow(
     );
     found(trace, cluster).context("the founding")?;
     let mut sent = Vec::new();
-    for (place, step) in trace.steps.iter().enumerate() {
-        let name = || format!("step {}, `{}`", place + 1, step.text);
-        take(trace, place, cluster, &mut sent).with_context(name)?;
+    for (index, step) in trace.steps.iter().enumerate() {
+        let name = || format!("step {}, `{}`", index + 1, step.text);
+        take(trace, index, cluster, &mut sent).with_context(name)?;
         for (node, expected) in (0..).map(NodeId).zip(&step.digests) {
             let is_equal = cluster.digest(node).with_context(name)? == *expected;
             ensure!(is_equal, "{}: the state of {node} differs from the model's", name());
         }
-        watch(place + 1);
+        watch(index + 1);
     }
     Ok(())
 }
@@ -100,15 +100,15 @@ fn back_up(cluster: &mut dyn Cluster, node: NodeId) -> Result<()> {
     Ok(())
 }
 
-/// Runs step `place` of the trace on `cluster`, and compares the outputs with the model's. `sent`
+/// Runs step `index` of the trace on `cluster`, and compares the outputs with the model's. `sent`
 /// collects all outputs so far. A step may deliver a message only if it is in `sent`.
 fn take(
     trace: &Trace,
-    place: usize,
+    index: usize,
     cluster: &mut dyn Cluster,
     sent: &mut Vec<Output>,
 ) -> Result<()> {
-    let (before, step) = (trace.before(place), &trace.steps[place]);
+    let (before, step) = (trace.before(index), &trace.steps[index]);
     match &step.action {
         Action::Crash(node) | Action::LoseDisk(node) | Action::Wipe(node) => {
             return cluster.crash(*node, before, &step.after);
@@ -143,10 +143,10 @@ fn take(
         let Some(output) = cluster.output(true)? else {
             bail!("the model's node {}, and this one does not", expected[0].does());
         };
-        let place = expected.iter().position(|other| *other == output);
-        let place =
-            place.with_context(|| format!("the node {}; the model's does not", output.does()))?;
-        sent.push(expected.swap_remove(place));
+        let index = expected.iter().position(|other| *other == output);
+        let index =
+            index.with_context(|| format!("the node {}; the model's does not", output.does()))?;
+        sent.push(expected.swap_remove(index));
     }
     match cluster.output(false)? {
         Some(output) => bail!("the node {}; the model's does not", output.does()),

@@ -149,9 +149,9 @@ impl Lists {
             move_to_front(&mut walk, *node);
             let places = first.iter_mut();
             if has_zones {
-                places.zip(nodes.first(&walk)).for_each(|(place, node)| *place = node);
+                places.zip(nodes.first(&walk)).for_each(|(slot, node)| *slot = node);
             } else {
-                places.zip(&walk).for_each(|(place, node)| *place = nodes.ids[usize::from(*node)]);
+                places.zip(&walk).for_each(|(slot, node)| *slot = nodes.ids[usize::from(*node)]);
             }
         }
         let begins = (0..ring.len() as u32).collect();
@@ -168,8 +168,8 @@ impl Lists {
 }
 
 fn move_to_front(walk: &mut [u16], node: u16) {
-    if let Some(place) = walk.iter().position(|other| *other == node) {
-        walk[..=place].rotate_right(1);
+    if let Some(index) = walk.iter().position(|other| *other == node) {
+        walk[..=index].rotate_right(1);
     }
 }
 

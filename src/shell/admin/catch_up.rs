@@ -153,9 +153,9 @@ impl CatchUp {
                 Excerpt::Versions(objects) => Some(objects),
                 _ => None,
             })?;
-        for (place, mut awaited) in take_answered(&mut self.due, &answers)? {
+        for (index, mut awaited) in take_answered(&mut self.due, &answers)? {
             let lists = self.of_owners(self.ring.range_of(&awaited.key), &answers);
-            if !awaited.has_caught_up(&Vec::from_iter(lists.iter().map(|list| &list[place]))) {
+            if !awaited.has_caught_up(&Vec::from_iter(lists.iter().map(|list| &list[index]))) {
                 self.lagging.push(awaited);
             }
         }
@@ -185,10 +185,10 @@ impl CatchUp {
             _ => None,
         })?;
         let mut children = Vec::new();
-        for (place, (range, path)) in take_answered(&mut self.subtrees, &answers)? {
+        for (index, (range, path)) in take_answered(&mut self.subtrees, &answers)? {
             let (mut leaves, mut branches) = (Vec::new(), Vec::new());
             for list in self.of_owners(range, &answers) {
-                match &list[place] {
+                match &list[index] {
                     TreeNode::Leaf(hashes) => leaves.push(hashes),
                     TreeNode::Branch(children) => branches.push(children),
                 }

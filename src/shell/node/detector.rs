@@ -141,8 +141,8 @@ impl Shell {
             if others.len() > MAX_WATCHED { others.len().div_ceil(FIRST_PINGS_A_ROUND) } else { 1 };
         let skips_first = (MANY_PEERS..=MAX_WATCHED).contains(&others.len());
         self.detector.rounds += 1;
-        for (place, (node, name)) in others.into_iter().enumerate() {
-            let is_due = (self.detector.rounds + place).is_multiple_of(stride);
+        for (index, (node, name)) in others.into_iter().enumerate() {
+            let is_due = (self.detector.rounds + index).is_multiple_of(stride);
             let rounds = match self.detector.silent.get(&node) {
                 None => 0,
                 Some(0) if !is_due && !self.repeats.awaits(node) => continue,

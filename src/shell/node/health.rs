@@ -84,8 +84,8 @@ impl Shell {
         let owners = |range| Some((range, node.ring().preference_list_of(range)?));
         for (range, list) in (from.0..=to.0).map(RangeId).map_while(owners) {
             if list.contains_primary(node.id()) && list.contains_primary(peer) {
-                let place = roots.binary_search_by_key(&range, |(range, _)| *range);
-                let theirs = place.map_or(Hash::EMPTY, |place| roots[place].1);
+                let index = roots.binary_search_by_key(&range, |(range, _)| *range);
+                let theirs = index.map_or(Hash::EMPTY, |index| roots[index].1);
                 self.confirmations.compared(peer, range, node.store().root(range) == theirs);
             }
         }
@@ -200,7 +200,7 @@ mod tests {
         let ring = Ring::from_tokens(3, &tokens).unwrap();
         let without = |suspects: &[usize], quorum, w| {
             let settings = Settings { quorum, ..Settings::new(3, 1, w) };
-            let suspects = suspects.iter().map(|place| tokens[*place].1).collect();
+            let suspects = suspects.iter().map(|index| tokens[*index].1).collect();
             is_cut_off(&ring, &settings, NodeId(0), &suspects)
         };
         assert!(!without(&[1, 2, 4], Quorum::Strict, 2));

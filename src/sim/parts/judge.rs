@@ -75,13 +75,13 @@ impl Judge {
             read.extend(self.history.frontier(key));
         }
         let write = self.history.call(key, &read);
-        let (session, place) = (id.client.0 as usize, id.sequence as usize - 1);
+        let (session, index) = (id.client.0 as usize, id.sequence as usize - 1);
         if self.writes.len() <= session {
             self.writes.resize_with(session + 1, Vec::new);
         }
         let sequence = &mut self.writes[session];
-        sequence.resize(sequence.len().max(place + 1), None);
-        sequence[place] = Some(Sent { write, key, value });
+        sequence.resize(sequence.len().max(index + 1), None);
+        sequence[index] = Some(Sent { write, key, value });
         write
     }
 

@@ -125,16 +125,16 @@ impl<'a> Trials<'a> {
     /// that threshold.
     fn judge(&mut self) -> (Lanes, Lanes, Lanes) {
         let Quorum { r, w, .. } = self.quorum;
-        for place in 0..w {
-            let (head, tail) = self.replicas.split_at_mut(place + 1);
-            let first = &mut head[place].acknowledged;
+        for index in 0..w {
+            let (head, tail) = self.replicas.split_at_mut(index + 1);
+            let first = &mut head[index].acknowledged;
             tail.iter_mut().for_each(|other| exchange(first, &mut other.acknowledged));
         }
         let write = self.replicas[w - 1].acknowledged;
         let mut earliest = [f64::INFINITY; LANES];
-        for place in 0..r {
-            let (head, tail) = self.replicas.split_at_mut(place + 1);
-            let first = &mut head[place];
+        for index in 0..r {
+            let (head, tail) = self.replicas.split_at_mut(index + 1);
+            let first = &mut head[index];
             tail.iter_mut().for_each(|other| exchange_replicas(first, other));
             for (earliest, behind) in earliest.iter_mut().zip(&first.behind) {
                 *earliest = lesser(*earliest, *behind);

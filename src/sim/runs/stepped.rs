@@ -56,17 +56,17 @@ impl Stepped {
     }
 
     pub fn handle(&mut self, node: NodeId, input: Input) -> Result<()> {
-        let place = node.0 as usize;
-        if let (Input::Start(_), Err(disk)) = (&input, &mut self.nodes[place]) {
+        let index = node.0 as usize;
+        if let (Input::Start(_), Err(disk)) = (&input, &mut self.nodes[index]) {
             let mut core = Node::new(self.config.clone(), node, std::mem::take(disk));
             let effects = core.handle(input);
             let about = about(&self.config, node, self.nodes.len() as u32);
             let (random, now) = (stream(0, node.0), Now::default());
             let shell = Shell::new(about, (core, effects), random, now);
-            self.nodes[place] = Ok(Box::new(shell));
+            self.nodes[index] = Ok(Box::new(shell));
             return self.exchange(node);
         }
-        let shell = self.nodes[place].as_mut().ok().with_context(|| format!("{node} is down"))?;
+        let shell = self.nodes[index].as_mut().ok().with_context(|| format!("{node} is down"))?;
         let (from, frame) = match input {
             Input::Peer { from, view, message, ambient } => {
                 shell.ambient = Some(ambient);

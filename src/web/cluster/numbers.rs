@@ -57,9 +57,9 @@ fn bars(name: &str, latency: &Histogram) -> Markup {
         figure.histogram {
             svg viewBox={ "0 0 " (BARS * 10) " 60" } preserveAspectRatio="none" role="img"
                 aria-label={ "Latency of " (name) " up to " (format!("{end:.0}")) " ms" } {
-                @for (place, share) in shares.iter().enumerate() {
+                @for (index, share) in shares.iter().enumerate() {
                     @let height = 58.0 * share / most;
-                    rect x=(place * 10) y=(format!("{:.1}", 60.0 - height)) width="9" height=(format!("{height:.1}")) {}
+                    rect x=(index * 10) y=(format!("{:.1}", 60.0 - height)) width="9" height=(format!("{height:.1}")) {}
                 }
             }
             figcaption { (name) ": 0 to " (format!("{end:.0}")) " ms" }
@@ -85,12 +85,12 @@ fn stale(plan: &Plan, sight: &Snapshot) -> Markup {
         table {
             thead { tr { th { "read up to" } th { "reads" } th { "old, observed" } th { "old, predicted (PBS)" } } }
             tbody {
-                @for (place, (_, ((age, gets), stale))) in shown.iter().enumerate() {
+                @for (index, (_, ((age, gets), stale))) in shown.iter().enumerate() {
                     tr {
                         th { (age) " ms after the write" }
                         td { (gets) }
                         td { (percent(**stale as f64 / **gets as f64)) }
-                        td { @if let Some(share) = predicted.get(place) { (percent(*share)) } }
+                        td { @if let Some(share) = predicted.get(index) { (percent(*share)) } }
                     }
                 }
             }

@@ -119,18 +119,18 @@ fn point(radius: f64, turn: f64) -> (f64, f64) {
 fn arcs(sight: &Snapshot) -> Markup {
     let all: Vec<_> = sight.ring.iter().flat_map(|ring| ring.ranges()).map(|(_, it)| it).collect();
     let count = all.len().min(MAX_ARCS);
-    let arc = |place: usize| {
-        let owners = all[place * all.len() / count].primaries();
+    let arc = |index: usize| {
+        let owners = all[index * all.len() / count].primaries();
         let names: Vec<String> = owners.iter().map(ToString::to_string).collect();
         let first = owners.first().map_or(0, |owner| owner.0 as usize);
-        let [from, to] = [place, place + 1].map(|edge| edge as f64 / count as f64);
+        let [from, to] = [index, index + 1].map(|edge| edge as f64 / count as f64);
         let to = to - 0.0008_f64.min(0.2 / count as f64);
         let ((ax, ay), (bx, by)) = (point(OUTER, from), point(OUTER, to));
         let large = u8::from(to - from > 0.5);
         let path = format!("M{ax:.1} {ay:.1}A{OUTER} {OUTER} 0 {large} 1 {bx:.1} {by:.1}");
         html! { path.arc style={ "--hue:" (hue(first, sight)) } d=(path) { title { (names.join(", ")) } } }
     };
-    html! { g #arcs data-part { @for place in 0..count { (arc(place)) } } }
+    html! { g #arcs data-part { @for index in 0..count { (arc(index)) } } }
 }
 
 fn hue(node: usize, sight: &Snapshot) -> usize {

@@ -238,13 +238,13 @@ pub(super) fn choices(world: &World, run: &Trace) -> Markup {
     for step in &run.steps[run.model.setup().len()..] {
         bound = bound.and_then(|it| it.after(&step.action, &step.after));
     }
-    let choice = |(place, action): (usize, &Action)| {
+    let choice = |(index, action): (usize, &Action)| {
         let mut longer = run.clone();
         longer.push(action.clone());
         let sentence = longer.tell(longer.steps.last().expect("the step that was taken"));
-        let link = world.link_to(&longer, &[&places[..], &[place]].concat());
+        let link = world.link_to(&longer, &[&places[..], &[index]].concat());
         html! {
-            li.fault[action.is_fault()] data-place=(place) {
+            li.fault[action.is_fault()] data-place=(index) {
                 a href={ "#" (link.with("at", longer.steps.len())) } { (sentence) }
                 @if bound.as_ref().is_some_and(|it| it.after(action, longer.last()).is_none()) { (BEYOND_THE_BOUND) }
             }

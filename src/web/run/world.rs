@@ -161,12 +161,12 @@ impl World {
         let cluster = query.cluster()?;
         let faults = faults(query.get("faults").unwrap_or(""))?;
         let worlds = promise.scenarios(&smallest(cluster), Faults::at_most(faults));
-        let place: usize = query.parsed("world")?.unwrap_or(0);
-        let scenario = worlds.into_iter().nth(place);
+        let index: usize = query.parsed("world")?.unwrap_or(0);
+        let scenario = worlds.into_iter().nth(index);
         let scenario =
             scenario.ok_or_else(|| Refusal::new("This guarantee has no such scenario."))?;
         let link = run.of_cluster(&cluster).with("promise", promise);
-        let link = link.with("faults", fault_names(&faults)).with("world", place);
+        let link = link.with("faults", fault_names(&faults)).with("world", index);
         let asked = Query::new("promises").of_cluster(&cluster);
         let from = Origin::Promise { asked, promise, faults };
         Ok(World {
@@ -197,12 +197,12 @@ impl World {
         let model = model_for(&self.scenario, self.property)?;
         let mut run = Trace::new(&model, self.property, &[]);
         let model = model.with_heartbeats();
-        let places = query.get("steps").unwrap_or("").split('.').filter(|place| !place.is_empty());
-        for place in places {
-            let place = place.parse();
-            let place: usize =
-                place.map_err(|_| Refusal::new("The steps in this link are damaged."))?;
-            let action = model.actions(run.last()).into_iter().nth(place).ok_or_else(other)?;
+        let places = query.get("steps").unwrap_or("").split('.').filter(|index| !index.is_empty());
+        for index in places {
+            let index = index.parse();
+            let index: usize =
+                index.map_err(|_| Refusal::new("The steps in this link are damaged."))?;
+            let action = model.actions(run.last()).into_iter().nth(index).ok_or_else(other)?;
             run.push(action);
         }
         match query.get("seal") {
@@ -244,8 +244,8 @@ impl World {
         let found = counterexample(&cluster, promise, faults, work.limits, work.report)?;
         let Found::Trace(run) = &found else { return Ok((self, found, Vec::new())) };
         let worlds = promise.scenarios(&cluster, Faults::at_most(faults));
-        let place = worlds.iter().position(|world| world == run.model.scenario()).unwrap_or(0);
-        Ok((World::read(&self.link.with("world", place))?, found, Vec::new()))
+        let index = worlds.iter().position(|world| world == run.model.scenario()).unwrap_or(0);
+        Ok((World::read(&self.link.with("world", index))?, found, Vec::new()))
     }
 
     /// Adapts this `World` to a `run` that a search has found. The search may have changed the

@@ -152,9 +152,9 @@ impl<'a> Facts<'a> {
     }
 
     /// Adds the facts about the node's disk and memory, either before or after the step, as `side`
-    /// says. `place` is the index in `path` of the node's membership at that time.
-    fn state(&mut self, side: Side, place: usize) {
-        let (step, layouts, view) = (self.step, &self.path[place], self.line.views.0[place]);
+    /// says. `index` is the index in `path` of the node's membership at that time.
+    fn state(&mut self, side: Side, index: usize) {
+        let (step, layouts, view) = (self.step, &self.path[index], self.line.views.0[index]);
         self.facts.reserve(USUAL_FACTS);
         for &home in &self.homes {
             let copy = self.versions.copy(step.stored(side, home, self.key).as_ref());

@@ -162,13 +162,13 @@ impl Follower<'_> {
         let first_in_doubt =
             must_doubt.then(|| usize::from(self.step.doubts_only_next_change(&self.path[0])));
         let mut refusals = vec![None; claims.len()];
-        for (place, layouts) in self.path.iter().enumerate() {
-            if first_in_doubt == Some(place) {
+        for (index, layouts) in self.path.iter().enumerate() {
+            if first_in_doubt == Some(index) {
                 self.state.take("doubt", &[ME])?;
             }
-            self.enter(self.state.universe.views.0[place])?;
+            self.enter(self.state.universe.views.0[index])?;
             self.declare(layouts)?;
-            let is_last = place + 1 == self.path.len();
+            let is_last = index + 1 == self.path.len();
             for (claim, refusal) in claims.iter().zip(&mut refusals) {
                 let must_wait = match (claim.name, claim.value) {
                     ("holds", 1) => !self.state.universe.owns(self.view, ME),

@@ -264,8 +264,8 @@ impl Run {
 
     /// Delivers, repeats or loses one message.
     fn deliver(&mut self, victim: NodeId, phase: &Phase) -> Checked {
-        let Some(place) = (0..self.network.len()).choose(&mut self.rng) else { return Ok(()) };
-        let (to, input) = self.network.swap_remove(place);
+        let Some(index) = (0..self.network.len()).choose(&mut self.rng) else { return Ok(()) };
+        let (to, input) = self.network.swap_remove(index);
         if self.rng.random_bool(0.05) {
             self.network.push((to, input.clone()));
         }

@@ -68,8 +68,8 @@ pub(super) fn after_the_suite(args: &CheckArgs) -> anyhow::Result<Option<Tried>>
 fn tried(args: &CheckArgs) -> Tried {
     let all = draws(args.seed.unwrap_or(0));
     let (all, last) = (Vec::from_iter((0..).zip(all)), AtomicU64::new(u64::MAX));
-    let sample = |(place, draw): (u64, Draw)| {
-        if place >= last.load(Ordering::Relaxed) || is_interrupted() {
+    let sample = |(index, draw): (u64, Draw)| {
+        if index >= last.load(Ordering::Relaxed) || is_interrupted() {
             return None;
         }
         let name = format!("{NAME}-{}", draw.name());
@@ -78,7 +78,7 @@ fn tried(args: &CheckArgs) -> Tried {
         }
         let tested = draw.test();
         if tested.sample.refuted.is_some() || tested.stall.is_some() {
-            last.fetch_min(place, Ordering::Relaxed);
+            last.fetch_min(index, Ordering::Relaxed);
         }
         Some(Ok((name, tested)))
     };

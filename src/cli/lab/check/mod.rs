@@ -222,8 +222,8 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
         if args.why {
             line["why"] = why::json(args, named, report);
         }
-        let place = scenarios.iter().position(|other| std::ptr::eq(other, named));
-        if let Some(part) = place.and_then(|place| parts[place].as_ref()) {
+        let index = scenarios.iter().position(|other| std::ptr::eq(other, named));
+        if let Some(part) = index.and_then(|index| parts[index].as_ref()) {
             part.mark(&mut line, report.outcome());
         }
         say(format_args!("{line}\n"))

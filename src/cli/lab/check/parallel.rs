@@ -23,20 +23,20 @@ pub(in crate::lab) fn check_all<'a>(
     let threads = args.threads.unwrap_or_else(cores).get();
     let jobs = args.jobs.map_or(threads, usize::from).clamp(1, scenarios.len().max(1));
     let tell = Mutex::new(tell);
-    let how = |place: usize| {
+    let how = |index: usize| {
         // When fewer scenarios remain than can run in parallel, give each scenario more threads.
-        let limits = args.limits(jobs, jobs.min(scenarios.len() - place));
+        let limits = args.limits(jobs, jobs.min(scenarios.len() - index));
         Options { limits, ..args.options() }
     };
     let meters = Meters::new(scenarios.len());
     let failed = AtomicBool::new(false);
-    let check = |(place, named): (usize, &'a Named)| {
+    let check = |(index, named): (usize, &'a Named)| {
         if is_interrupted() || failed.load(Ordering::Relaxed) {
             return None;
         }
         let meter = meters.start(&named.name);
         let show = |progress: &Progress| meter.show(progress) && !failed.load(Ordering::Relaxed);
-        let check = args.with_effort(args.search.check(&named.scenario, &how(place)));
+        let check = args.with_effort(args.search.check(&named.scenario, &how(index)));
         let check = args.for_suite(check, named, scenarios.len());
         let which = (named, scenarios.len());
         let checked =
@@ -45,7 +45,7 @@ pub(in crate::lab) fn check_all<'a>(
         if let Err(error) = &checked
             && let Some(stuck) = StuckSetup::behind(error, args, named)
         {
-            interim.stuck.lock().expect("no thread panics here").insert(place, stuck);
+            interim.stuck.lock().expect("no thread panics here").insert(index, stuck);
             if args.fail_fast {
                 crate::interrupt();
             }

@@ -65,8 +65,8 @@ pub(super) fn print(args: &CheckArgs, named: &Named, report: &Report) -> anyhow:
 pub(super) fn json(args: &CheckArgs, named: &Named, report: &Report) -> Value {
     let with_commands = |reasons: &Reasons| {
         let mut entry = reasons.json();
-        for (place, reason) in reasons.found.iter().enumerate().filter(|it| it.1.run.is_some()) {
-            entry["found"][place]["command"] = commands::of_reason(args, named, reason).into();
+        for (index, reason) in reasons.found.iter().enumerate().filter(|it| it.1.run.is_some()) {
+            entry["found"][index]["command"] = commands::of_reason(args, named, reason).into();
         }
         entry
     };

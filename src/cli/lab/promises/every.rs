@@ -132,9 +132,9 @@ fn cell(promise: &Value, conditions: &mut Vec<String>) -> String {
     let text = text + mark("others-may-break-it", " …") + mark("by-rule", "*");
     let text = text + if promise["basis"] == "proof" { "+" } else { "" };
     let Some(condition) = promise["condition"].as_str() else { return text };
-    let place = conditions.iter().position(|known| known == condition).unwrap_or_else(|| {
+    let index = conditions.iter().position(|known| known == condition).unwrap_or_else(|| {
         conditions.push(condition.into());
         conditions.len() - 1
     });
-    format!("{text} ({})", place + 1)
+    format!("{text} ({})", index + 1)
 }

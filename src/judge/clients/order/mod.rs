@@ -322,9 +322,9 @@ impl Order {
         for id in &self.reads {
             if let Some(Action::Read(values)) = &self.operations[id].action
                 && *values == configuration.values
-                && let Err(place) = configuration.done.binary_search(id)
+                && let Err(index) = configuration.done.binary_search(id)
             {
-                configuration.done.insert(place, *id);
+                configuration.done.insert(index, *id);
             }
         }
     }
@@ -403,8 +403,8 @@ impl Order {
             return false;
         }
         self.configuration.values = values;
-        if let Err(place) = self.configuration.done.binary_search(&id) {
-            self.configuration.done.insert(place, id);
+        if let Err(index) = self.configuration.done.binary_search(&id) {
+            self.configuration.done.insert(index, id);
         }
         self.read();
         true

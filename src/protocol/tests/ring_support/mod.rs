@@ -107,8 +107,8 @@ fn spread(layout: &Layout, mut walk: Vec<NodeId>) -> Vec<NodeId> {
         if is_even && walk.iter().all(|id| used.contains(&zone_of(*id))) {
             used.clear();
         }
-        let place = walk.iter().position(|id| !used.contains(&zone_of(*id))).unwrap_or(0);
-        let node = walk.remove(place);
+        let index = walk.iter().position(|id| !used.contains(&zone_of(*id))).unwrap_or(0);
+        let node = walk.remove(index);
         used.insert(zone_of(node));
         chosen.push(node);
     }

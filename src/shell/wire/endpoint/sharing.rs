@@ -32,8 +32,8 @@ impl Endpoint {
         shares: bool,
     ) {
         let way = (to, lane);
-        if let Some(place) = self.open.get(&way)
-            && let ((_, addressee), datagram) = &mut self.queued[*place]
+        if let Some(index) = self.open.get(&way)
+            && let ((_, addressee), datagram) = &mut self.queued[*index]
             && addressee.zip(node).is_none_or(|(one, other)| one == other)
             && datagram.share(&packed)
         {

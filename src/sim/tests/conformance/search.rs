@@ -136,9 +136,9 @@ impl Search<'_> {
         (agrees || !self.keeps_outcome(guide)).then_some(next)
     }
 
-    fn choices(&self, state: &State, place: usize, guide: Guide) -> Vec<Action> {
+    fn choices(&self, state: &State, index: usize, guide: Guide) -> Vec<Action> {
         let mut actions = self.model.actions(state);
-        actions.retain(|action| self.allows(state, place, guide, action));
+        actions.retain(|action| self.allows(state, index, guide, action));
         actions
     }
 

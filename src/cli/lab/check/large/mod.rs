@@ -118,7 +118,7 @@ impl Large {
             let meters =
                 if self.is_silent() { Meters::none() } else { Meters::new(scenarios.len()) };
             let mut reports = Vec::new();
-            for (place, named) in scenarios.iter().enumerate() {
+            for (index, named) in scenarios.iter().enumerate() {
                 let meter = meters.start(&named.name);
                 let mut check =
                     Check::new(&named.scenario).options(&args.options()).on_disk(folder);
@@ -133,7 +133,7 @@ impl Large {
                 if let Err(error) = &report
                     && let Some(stuck) = StuckSetup::behind(error, args, named)
                 {
-                    interim.stuck.lock().expect("no thread panics here").insert(place, stuck);
+                    interim.stuck.lock().expect("no thread panics here").insert(index, stuck);
                     if args.fail_fast {
                         break;
                     }

@@ -278,8 +278,8 @@ impl Endpoint {
 
     fn check_unstamped(&mut self, from: SocketAddr, frames: &mut Vec<Frame>, now: Duration) {
         let is_probed = |it: &Frame| matches!(it, Frame::Examined { nonce: PROBE, .. });
-        while let Some(place) = frames.iter().position(is_probed) {
-            if let Frame::Examined { status, .. } = frames.remove(place) {
+        while let Some(index) = frames.iter().position(is_probed) {
+            if let Frame::Examined { status, .. } = frames.remove(index) {
                 let cluster = status.members.map(|it| it.membership.cluster());
                 self.identify(from, cluster, Kind::Unstamped, now);
             }
