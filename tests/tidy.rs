@@ -197,8 +197,9 @@ fn files_and_functions_are_short() {
     demand_none(all.iter().flat_map(too_long).collect());
 }
 
-/// Some files, such as the licences, are copied into each crate, because a published crate can
-/// contain only files from its own folder. Each copy must equal its original.
+/// A published crate can contain only files from its own folder. So each crate has symbolic links
+/// to the licences, whose text `cargo package` stores, and the simulator has a copy of its default
+/// input. Each of these must equal its original.
 #[test]
 fn copies_equal_their_originals() {
     let read = |path: &str| fs::read(root().join(path)).unwrap_or_default();
@@ -210,7 +211,9 @@ fn copies_equal_their_originals() {
         copies.extend(["LICENSE-APACHE", "LICENSE-MIT"].map(copy));
     }
     copies.retain(|(original, copy)| read(original).is_empty() || read(original) != read(copy));
-    demand_none(copies.iter().map(|(original, copy)| format!("cp {original} {copy}")).collect());
+    demand_none(
+        copies.iter().map(|(original, copy)| format!("{copy} is not {original}")).collect(),
+    );
 }
 
 #[test]

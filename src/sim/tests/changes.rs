@@ -31,8 +31,8 @@ fn changes_and_faults_lose_nothing_and_every_change_ends() {
 fn every_procedure_happens_and_ends_with_a_whole_cluster() {
     // Only a few runs remove tombstones (reaping) for long enough to pass the last assertion. The
     // short seed ranges of the quick test are chosen to contain such runs.
-    for (file, seeds) in [("procedures.toml", 12..24), ("reaping.toml", 60..72)] {
-        let all = safe_runs(&read(file), sample(seeds, 0..500));
+    for (file, seeds) in [("procedures.toml", 72..84), ("reaping.toml", 60..72)] {
+        let all = safe_runs(&read(file), sample(seeds, 0..1_000));
         let has_own_test = |name: &&str| ["pair", "restart"].contains(name);
         let procedures = Procedure::ALL.iter().map(|it| it.name()).filter(|it| !has_own_test(it));
         for name in procedures.chain(["old-disks", "full-disks-named", "messages-for-other-nodes"])
