@@ -55,8 +55,9 @@ fn what_was_checked_can_be_run() {
     for (name, scenario) in Scenario::load_all(&suite).unwrap() {
         let mut paths = topics.iter().map(|topic| topic.join(&name).with_extension("toml"));
         let path = paths.find(|path| path.exists()).unwrap_or_else(|| panic!("{name}: no file"));
-        let [table] = &tables(&fs::read_to_string(path).unwrap())[..] else { panic!("{name}") };
-        fs::write(&file, node_file(table, &scenario)).unwrap();
+        let written: toml::Table = fs::read_to_string(path).unwrap().parse().unwrap();
+        let table = toml::to_string(&written["cluster"]).unwrap();
+        fs::write(&file, node_file(&table, &scenario)).unwrap();
         let config = NodeConfig::read(&file).unwrap_or_else(|error| panic!("{name}: {error}"));
         let model = ClusterModel::new(&scenario).unwrap();
         let run = config.protocol().unwrap();

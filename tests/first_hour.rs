@@ -5,12 +5,17 @@
 use crate::support::{dynamo, dynamo_in, out, printed, refusal};
 
 #[test]
-fn the_first_check_of_the_readme_notices_a_store_that_overwrites() {
-    let command = include_str!("../README.md").split("cargo run --release -- ").nth(1).unwrap();
-    let command = command.split('#').next().unwrap();
-    let text =
-        printed(&dynamo(&format!("{command} --with store=overwrite --property no-lost-write")), 1);
-    assert!(text.contains("no-lost-write is refuted"), "{text}");
+fn the_checks_of_the_readme_notice_a_planted_bug() {
+    let readme = include_str!("../README.md");
+    let first = readme.split("cargo run --release -- ").nth(1).unwrap().split('#').next().unwrap();
+    // Both puts of the first check have one coordinator, so it cannot notice a replica that
+    // overwrites its copy. The check of five nodes must.
+    let five_nodes = "check defaults-five-nodes";
+    assert!(readme.contains(five_nodes));
+    for (check, bug) in [(first, "versioning=vector-clock"), (five_nodes, "store=overwrite")] {
+        let text = printed(&dynamo(&format!("{check} --with {bug} --property no-lost-write")), 1);
+        assert!(text.contains("no-lost-write is refuted"), "{text}");
+    }
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! A scenario's `setup`: a fixed sequence of steps that runs before the search begins, such as
 //! `["order 0", "moving"]`.
-//! `docs/setup.md` lists the steps.
+//! `docs/scenarios.md` lists the steps.
 
 use super::table::Table;
 use super::{Kind, MAX_NODES, Problem, ScenarioError};

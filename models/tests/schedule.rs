@@ -191,9 +191,9 @@ fn the_first_search_leaves_a_part_of_the_limit() {
 }
 
 #[test]
-fn the_manual_has_the_table() {
+fn the_guide_has_the_table() {
     let letters = |text: &str| text.to_lowercase().replace(|it: char| !it.is_alphabetic(), "");
-    let manual = include_str!("../../docs/search.md");
+    let manual = include_str!("../README.md");
     let lines = manual.lines().skip_while(|line| !line.starts_with("| row |")).skip(2);
     let rows = lines.take_while(|line| !line.is_empty()).map(|line| {
         let line =

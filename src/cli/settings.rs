@@ -9,9 +9,10 @@ use dynamo_protocol::names::Problem;
 use dynamo_protocol::settings::{Given, Quorum, SETTINGS, Setting, Settings};
 use std::collections::BTreeMap;
 
-/// The cluster settings given on the command line. The defaults are those of a real node. If
-/// `IS_CHECKED` is true, the defaults are instead strict quorums and no anti-entropy, because
-/// anti-entropy makes a model check take minutes.
+/// The cluster settings given on the command line. The defaults are those of a real node.
+///
+/// The verbs of the model checker set `IS_CHECKED`. Their defaults are strict quorums and no
+/// anti-entropy instead. Changing that would change the verdicts of existing commands.
 #[derive(Default)]
 pub(crate) struct SettingFlags<const IS_CHECKED: bool = false>(
     pub(crate) BTreeMap<&'static str, Given>,

@@ -90,9 +90,10 @@ pub(crate) fn explorer() {
 pub(crate) fn replicas() {
     let _shared = crate::MACHINE.read();
     let mut page = Page::blank(LAPTOP);
-    for (scenario, encoding, last) in
-        [("versions-vector-clock", "actor", "n2"), ("defaults-five-nodes-canary", "cluster", "n4")]
-    {
+    for (scenario, encoding, last) in [
+        ("two-writers --with versioning=vector-clock", "actor", "n2"),
+        ("defaults-five-nodes-canary", "cluster", "n4"),
+    ] {
         let explorer = Explorer::start(scenario, encoding);
         explorer.show(&mut page, &explorer.link);
         page.value(HELPERS);

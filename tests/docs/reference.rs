@@ -42,7 +42,7 @@ fn keys(source: &str, name: &str, heading: &str, parsed: &Value) -> String {
     let (before, rest) = source.split_once(&format!("\npub struct {name} {{\n")).expect(name);
     let has_defaults = before.lines().last().unwrap().contains("serde(default");
     let mut text =
-        format!("\n## {heading}\n\n| key | value | default | meaning |\n|---|---|---|---|\n");
+        format!("\n### {heading}\n\n| key | value | default | meaning |\n|---|---|---|---|\n");
     let mut above = String::new();
     for line in rest.lines().take_while(|line| *line != "}") {
         let Some((field, kind)) = line.strip_prefix("    pub ").and_then(|it| it.split_once(": "))
@@ -134,12 +134,12 @@ fn the_file_of_the_simulator() {
             table => keys(&source, name, &format!("`[{path}]`"), table),
         };
     }
-    ends_with("docs/simulator-file.md", &text);
+    ends_with("docs/simulation.md", &text);
 }
 
 #[test]
 fn the_examples_of_the_simulators_values_parse() {
-    let page = read("docs/simulator-file.md");
+    let page = read("docs/simulation.md");
     for (kind, key) in [
         ("delay", "load.think"),
         ("latency", "network.latency"),
@@ -162,7 +162,7 @@ fn the_faults_of_a_node() {
     let parsed = Value::try_from(toml::from_str::<FaultConfig>(file).unwrap()).unwrap();
     let text = keys(&source, "FaultConfig", "`[faults]`", &parsed)
         + &keys(&source, "Partition", "`[[faults.partitions]]`", &parsed["partitions"][0]);
-    ends_with("docs/node-faults.md", &text);
+    ends_with("docs/audit.md", &text);
 }
 
 #[test]
@@ -220,5 +220,5 @@ fn the_steps_of_a_setup() {
         }
         text += &format!("| `{}` | {} |\n", steps.join("`, `"), meaning.trim());
     }
-    ends_with("docs/setup.md", &text);
+    ends_with("docs/scenarios.md", &text);
 }

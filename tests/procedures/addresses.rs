@@ -1,4 +1,4 @@
-//! Runs the operator procedures of `docs/addresses.md` on real nodes.
+//! Runs the manual's procedures for moving nodes and for restoring them elsewhere, on real nodes.
 
 use super::{admin, assert_whole, filled, join, start_with};
 use crate::support::wait_until;

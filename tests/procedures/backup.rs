@@ -1,4 +1,4 @@
-//! Runs the operator procedures of `docs/backup.md` on real nodes.
+//! Runs the procedures for backups in `docs/disks.md` on real nodes.
 
 use super::{KEYS, assert_whole, filled, import};
 use crate::support::Cluster;

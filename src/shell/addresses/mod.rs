@@ -1,5 +1,5 @@
 //! The address book. It decides to which addresses this node sends a peer's messages (*calls* the
-//! peer), and from which addresses it accepts them. `docs/addresses.md` has the rules.
+//! peer), and from which addresses it accepts them.
 //!
 //! A cluster that was restored from backups on other machines (a *copy*) has the layout of the
 //! original cluster, which may still run. So a node sends to the addresses of a layout only if that
@@ -11,6 +11,33 @@
 //! In a cluster without secrets, the source address is the only check of a sender. A non-member may
 //! send from any address, and the answer goes there. The core sends it the present layout, takes
 //! its hints, and ignores the rest.
+//!
+//! # Believing and calling
+//!
+//! A node *believes* an address if it accepts a member's messages from there. It *calls* an address
+//! if it sends to it unasked.
+//!
+//! | a member's address | believed | called |
+//! |---|---|---|
+//! | Where this node last heard the member | Yes | Yes |
+//! | In the present layout | Yes | Not while this node is away |
+//! | In the next layout | Yes | Not while this node is away in both layouts |
+//! | In a layout and also in this node's file | Yes | Yes |
+//! | In the file only, as a host name or under `[hosts]` | Yes, under `[hosts]` even before a layout has that member | Until the member is heard elsewhere |
+//! | In the file only, as an IP address under `[[nodes]]` | Until the member is heard elsewhere; again after this node restarts or a layout moves the member | Only for gossip, while the member does not answer |
+//! | In this node's staged plan | Yes | Only for gossip, and only if it was staged since this node's start |
+//! | Any other | No, the message is dropped | No |
+//!
+//! - **Clients.** A node that is away gives its clients the addresses that it calls, in place of
+//!   those in the layout.
+//! - **Addresses that change hands.** An address in a layout is void if host names put the member
+//!   elsewhere, and another member there.
+//! - **A missed move.** If a sender at an unknown address has a later layout, the node asks for
+//!   that layout. The node takes it if it lists the sender there. It refuses a layout that moves a
+//!   member away from where that member still answers.
+//! - **Former members.** A former member with hints calls the addresses of the layout even while it
+//!   is away. The exception is a file that has members, and gives each another address. The node
+//!   then logs a warning, and keeps its hints until you correct that file and restart it.
 
 mod calls;
 mod clients;

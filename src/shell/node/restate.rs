@@ -1,7 +1,7 @@
 //! Adds address corrections to a layout change that an operator commits at this node.
 //!
 //! A node is *away* if its layout lists neither the node itself at its real address, nor any member
-//! at the address where the node hears it (`docs/addresses.md`). Such a node may belong to a
+//! at the address where the node hears it (`docs/disks.md`). Such a node may belong to a
 //! restored copy of a cluster, whose layout still has the addresses of the original cluster. A
 //! commit there therefore sets the address of every member that stays. If the new layout mixed
 //! addresses of both clusters, the copy would trust that layout, and would contact the nodes of the

@@ -104,7 +104,7 @@ fn be_careless(network: &mut Network, machines: &[usize]) {
         5 => _ = network.commit(one),
         6 => _ = network.tell(one, Command::Down(network.machines[other].id)),
         // Never stop n2, because `history` may have staged an address for it. If that member is
-        // silent, the copy may contact the original, a known limit (see `docs/addresses.md`).
+        // silent, the copy may contact the original, a known limit (see `docs/disks.md`).
         7 if network.machines[one].id != NodeId(2) => network.stop(one),
         _ => network.start(one, Flag::None),
     }
