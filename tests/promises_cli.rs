@@ -260,7 +260,7 @@ fn a_nodes_file_is_asked_about_the_loss_of_a_zone() {
 }
 
 fn answer(arguments: &str, promise: &str) -> Value {
-    let all: Value = serde_json::from_str(&said(&format!("{arguments} --json"))).expect("JSON");
+    let all = json(arguments);
     all["promises"].as_array().unwrap().iter().find(|it| it["name"] == promise).unwrap().clone()
 }
 

@@ -1,6 +1,7 @@
 //! Tests the encoding of the cluster as Stateright actors: with a bound on delays, with
 //! `[outcomes]`, and with properties that a user defines.
 
+use crate::actors::parsed;
 use crate::{named, suite_up_to};
 use dynamo_models::check::internal::searches;
 use dynamo_models::check::{Check, Encoding, Engine, Report, Runs, Status};
@@ -9,10 +10,6 @@ use dynamo_models::cluster_model::{Bound, Bounded, ClusterModel};
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::Limits;
 use dynamo_models::stateright::{ActorCluster, Order, Snapshot, run};
-
-fn parsed(text: &str) -> Scenario {
-    Scenario::parse(&format!("format = 1\ntitle = 't'\n{text}"), "t.toml").unwrap()
-}
 
 fn join(more: &str) -> Scenario {
     parsed(&format!(

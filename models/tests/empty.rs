@@ -3,16 +3,13 @@
 //! does exercise the property is called a *witness*.
 
 use dynamo_models::check::{Outcome, Refinement, Report, check};
-use dynamo_models::scenario::{Property, Scenario};
+use dynamo_models::scenario::Property;
 use dynamo_models::search::Limits;
 
 fn report(steps: &[&str], rest: &str, states: Option<u64>) -> Report {
-    let cluster = "{ nodes = 2, n = 2, r = 1, w = 1, quorum = 'strict', anti-entropy = 'off' }";
-    let text = format!(
-        "format = 1\ntitle = 't'\ncluster = {cluster}\nclient = [{{ steps = {steps:?} }}]\n{rest}"
-    );
-    let limits = Limits { states, ..Limits::default() };
-    check(&Scenario::parse(&text, "empty.rs").unwrap(), &limits.into(), &mut |_| true).unwrap()
+    let cluster = "nodes = 2, n = 2, r = 1, w = 1, quorum = 'strict', anti-entropy = 'off'";
+    let scenario = crate::false_holds::scenario(cluster, &steps.join(", "), rest);
+    check(&scenario, &Limits { states, ..Limits::default() }.into(), &mut |_| true).unwrap()
 }
 
 fn why_empty(steps: &[&str], faults: &str, property: &str) -> Option<String> {

@@ -9,12 +9,13 @@ use dynamo_models::trace::Lasso;
 /// Builds a scenario with two nodes, one put with W=1, and at most one lost message. So the second
 /// node may miss the put.
 fn lossy(anti_entropy: &str, rest: &str) -> Scenario {
-    let text = format!(
-        "format = 1\ncluster = {{ nodes = 2, n = 2, r = 1, w = 1, quorum = 'strict', read-repair = 'off', \
-         anti-entropy = '{anti_entropy}' }}\nclient = [{{ steps = ['put k@0'] }}]\nfaults = {{ drops = 1 }}\n\
-         expect = {{ no-lost-write = 'holds' }}\n{rest}"
-    );
-    Scenario::parse(&text, "lossy").unwrap()
+    let cluster = "nodes = 2, n = 2, r = 1, w = 1, quorum = 'strict', read-repair = 'off'";
+    let rest = format!("faults.drops = 1\nexpect = {{ no-lost-write = 'holds' }}\n{rest}");
+    crate::false_holds::scenario(
+        &format!("{cluster}, anti-entropy = '{anti_entropy}'"),
+        "put k@0",
+        &rest,
+    )
 }
 
 fn eventually(check: Check<'_>, condition: fn(&Snapshot) -> bool) -> Finding {

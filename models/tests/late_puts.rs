@@ -1,19 +1,16 @@
 //! Tests the mode `late-puts`, in which a put reaches its node after its client has given up.
 
+use crate::false_holds::scenario;
 use dynamo_models::check::{Check, Report, Status};
 use dynamo_models::scenario::Scenario;
 use dynamo_models::trace::{TraceFile, replay_on_core, svg};
 
 /// Asks whether a put that has failed can overwrite two later ones.
 fn overwrites(faults: &str) -> Report {
-    let text = format!(
-        "format = 1
-        cluster = {{ nodes = 3, n = 3, r = 2, w = 2, quorum = 'strict', versioning = 'last-writer-wins', anti-entropy = 'off' }}
-        client = [{{ steps = ['put k@0', 'put k@0', 'put k@0', 'get k@0'] }}]
-        faults = {{ {faults} }}
-        outcomes = {{ 'c0.1 = failed, c0.2 = stored, c0.3 = stored, c0.4 = v1' = '?' }}"
-    );
-    Check::new(&Scenario::parse(&text, "late").unwrap()).run().unwrap()
+    let cluster = "nodes = 3, n = 3, r = 2, w = 2, quorum = 'strict', versioning = 'last-writer-wins', anti-entropy = 'off'";
+    let outcome = "'c0.1 = failed, c0.2 = stored, c0.3 = stored, c0.4 = v1' = '?'";
+    let rest = format!("faults = {{ {faults} }}\noutcomes = {{ {outcome} }}");
+    Check::new(&scenario(cluster, "put k@0, put k@0, put k@0, get k@0", &rest)).run().unwrap()
 }
 
 #[test]
@@ -49,7 +46,7 @@ fn a_put_of_the_setup_is_never_late() {
     let names_late_puts = |setup: &str| {
         let cluster = "nodes = 2, n = 2, r = 1, w = 1, anti-entropy = 'off'";
         let rest = format!("setup = [{setup}]\nfaults.crashes = 1\nexpect.no-lost-write = 'holds'");
-        let report = Check::new(&crate::false_holds::scenario(cluster, "put k@0", &rest)).run();
+        let report = Check::new(&scenario(cluster, "put k@0", &rest)).run();
         report.unwrap().gaps().iter().any(|gap| gap.contains("given up"))
     };
     assert!(names_late_puts("") && !names_late_puts("'call 0'"));

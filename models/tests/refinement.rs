@@ -19,10 +19,7 @@ fn asking_refines(scenario: &Scenario) -> Scenario {
 }
 
 fn scenario(cluster: &str) -> Scenario {
-    let text = format!(
-        "format = 1\ntitle = 'a put'\ncluster = {{ n = 2, r = 1, w = 2{cluster} }}\nclient = [{{ steps = ['put k@0'] }}]"
-    );
-    Scenario::parse(&text, "it").unwrap()
+    crate::false_holds::scenario(&format!("n = 2, r = 1, w = 2{cluster}"), "put k@0", "")
 }
 
 #[test]

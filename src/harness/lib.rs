@@ -10,6 +10,7 @@ use dynamo_node::local::{self, NodeProcess, Plan, Startup};
 use dynamo_node::wire::caller::Caller;
 use dynamo_node::wire::status::{Digests, Members, Status};
 use dynamo_protocol::settings::Settings;
+use internal::{command, finish};
 pub use rustix::process::Signal;
 use rustix::process::{Pid, kill_process};
 use std::collections::{BTreeMap, BTreeSet};
@@ -146,10 +147,9 @@ impl Cluster {
     /// output.
     #[track_caller]
     pub fn exits(&self, code: i32, words: &str) -> String {
-        let output = self.command(words).output().unwrap();
-        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-        assert_eq!(output.status.code(), Some(code), "{words}: {said}");
-        said
+        let (exit_code, output, errors) = finish(&mut self.command(words));
+        assert_eq!(exit_code, Some(code), "{words}: {output}{errors}");
+        output + &errors
     }
 
     #[track_caller]
@@ -206,15 +206,10 @@ impl Cluster {
 
     /// Runs `dynamo admin` at `node`. Returns the exit code and the whole output.
     pub fn admin(&self, node: usize, arguments: &[&str]) -> (Option<i32>, String) {
-        let output = Command::new(program())
-            .arg("admin")
-            .args(arguments)
-            .args(["--node", &self.address(node).to_string()])
-            .stdin(Stdio::null())
-            .output()
-            .unwrap();
-        let all = [&output.stdout[..], &output.stderr[..]].concat();
-        (output.status.code(), String::from_utf8(all).unwrap())
+        let address = self.address(node).to_string();
+        let (code, output, errors) =
+            finish(command("admin").args(arguments).args(["--node", &address]));
+        (code, output + &errors)
     }
 
     /// Runs `dynamo admin`, which must succeed, and returns its output.
@@ -325,8 +320,8 @@ pub fn free_address() -> SocketAddr {
     // consecutive ids over the range, so that they rarely compete for a port.
     let first = std::process::id() as usize % PORTS.len() * 1_907;
     for _ in PORTS {
-        let place = (first + GIVEN.fetch_add(1, Ordering::Relaxed)) % PORTS.len();
-        if let Ok(socket) = UdpSocket::bind(("127.0.0.1", PORTS.start + place as u16)) {
+        let index = (first + GIVEN.fetch_add(1, Ordering::Relaxed)) % PORTS.len();
+        if let Ok(socket) = UdpSocket::bind(("127.0.0.1", PORTS.start + index as u16)) {
             return socket.local_addr().unwrap();
         }
     }
@@ -365,14 +360,9 @@ impl Drop for Serving {
 
 /// Runs a node that should refuse to start. Returns its exit code and error output.
 pub fn refused(config: &Path, flags: &[&str]) -> (Option<i32>, String) {
-    let output = Command::new(program())
-        .args(["node", "--until-stdin-ends", "--config"])
-        .arg(config)
-        .args(flags)
-        .stdin(Stdio::null())
-        .output()
-        .unwrap();
-    (output.status.code(), String::from_utf8(output.stderr).unwrap())
+    let (code, _, errors) =
+        finish(command("node --until-stdin-ends --config").arg(config).args(flags));
+    (code, errors)
 }
 
 fn counters(log: &str) -> BTreeMap<String, u64> {

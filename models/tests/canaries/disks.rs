@@ -20,9 +20,7 @@ reaches = ["refilled"]
 cluster = { nodes = 2, n = 2, r = 1, w = 2, quorum = "strict", read-repair = "off", anti-entropy = "off" }
 client = [{ steps = ["put k@1", "get k@0"] }]
 faults = { disk-losses = 1 }
-[expect]
-read-your-writes = "holds"
-regular = "holds"
+expect = { read-your-writes = "holds", regular = "holds" }
 "#;
 
 /// Broken mechanism: a node that has lost its disk keeps its old incarnation.
@@ -149,8 +147,7 @@ reaches = ["forwarded", "refilled"]
 cluster = { nodes = 3, n = 2, r = 1, w = 1, quorum = "strict", read-repair = "off", anti-entropy = "off" }
 client = [{ steps = ["put k@2"] }]
 faults = { disk-losses = 1, duplicates = 1 }
-[expect]
-no-false-concurrency = "holds"
+expect = { no-false-concurrency = "holds" }
 "#;
     World::new(toml).canary(keep_no_sessions);
 }
@@ -182,8 +179,7 @@ reaches = ["buffer-lost", "fresh-epoch"]
 cluster = { nodes = 2, n = 2, r = 1, w = 1, quorum = "strict", read-repair = "off", anti-entropy = "off", durability = "buffered" }
 client = [{ steps = ["put k@0", "put k@0", "put k@0"] }]
 faults = { crashes = 1 }
-[expect]
-unique-dots = "holds"
+expect = { unique-dots = "holds" }
 "#;
     World::new(toml).canary(trust_counters);
 }
@@ -207,8 +203,7 @@ title = "A durable put on one disk"
 cluster = { nodes = 1, n = 1, r = 1, w = 1, quorum = "strict", anti-entropy = "off" }
 client = [{ steps = ["put k@0", "get k@0"] }]
 faults = { crashes = 1 }
-[expect]
-no-lost-write = "holds"
+expect = { no-lost-write = "holds" }
 "#;
     World::new(toml).canary(answer_before_the_commit);
 }

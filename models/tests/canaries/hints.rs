@@ -13,8 +13,7 @@ reaches = ["hint-kept", "hint-delivered", "hint-released"]
 cluster = { nodes = 2, n = 1, r = 1, w = 1, quorum = "sloppy", anti-entropy = "off" }
 client = [{ steps = ["get k@1", "put k@1", "put k@1"] }]
 faults = { timeouts = 1 }
-[expect]
-no-lost-write = "holds"
+expect = { no-lost-write = "holds" }
 "#;
 
 /// Broken mechanism: the owner confirms a handed-off hint before it has stored the value durably.
@@ -69,8 +68,7 @@ format = 1
 title = "Two blind puts, both on both disks"
 cluster = { nodes = 2, n = 2, r = 1, w = 2, quorum = "strict", anti-entropy = "off" }
 client = [{ steps = ["put k@0"] }, { steps = ["put k@0"] }]
-[expect]
-durable-f = "holds"
+expect = { durable-f = "holds" }
 "#;
     World::new(toml).canary(overwrite);
 }

@@ -25,10 +25,7 @@ reaches = ["forwarded", "duplicate-refused"]
 cluster = { nodes = 2, n = 1, r = 1, w = 1, quorum = "strict", anti-entropy = "off" }
 client = [{ steps = ["put k@1", "get k@1", "put k@1"] }]
 faults = { duplicates = 1 }
-[expect]
-no-false-concurrency = "holds"
-bounded-siblings = "holds"
-no-resurrection = "holds"
+expect = { no-false-concurrency = "holds", bounded-siblings = "holds", no-resurrection = "holds" }
 "#;
 
 /// Museum bug A9: a forwarded put arrives twice, and is coordinated again after it was overwritten.

@@ -3,7 +3,6 @@
 
 use dynamo_models::cluster_model::hashed::fingerprint;
 use dynamo_models::cluster_model::{ClusterModel, Variant};
-use dynamo_models::scenario::Scenario;
 use dynamo_protocol::door::{Ambient, Effect, Effects, Input};
 use dynamo_protocol::ids::{ClientId, RequestId, Value};
 use dynamo_protocol::message::{Answer, Operation, Request};
@@ -105,11 +104,9 @@ fn run(model: &ClusterModel, seed: u64, value: fn(u64) -> String) -> Vec<String>
 /// Whether several random runs of `variant` each have the same effects for all four choices in
 /// `VALUES`.
 fn ignores_values(versioning: &str, variant: Variant) -> bool {
-    let text = format!(
-        "format = 1\ncluster = {{ nodes = 4, n = 3, r = 2, w = 2, versioning = '{versioning}' }}\n\
-         client = [{{ steps = ['get k'] }}]"
-    );
-    let model = ClusterModel::varied(&Scenario::parse(&text, "values").unwrap(), variant).unwrap();
+    let cluster = format!("nodes = 4, n = 3, r = 2, w = 2, versioning = '{versioning}'");
+    let model = ClusterModel::varied(&crate::false_holds::scenario(&cluster, "get k", ""), variant)
+        .unwrap();
     (0..if dynamo_sample::is_thorough() { 200 } else { 5 }).all(|seed| {
         let [first, others @ ..] = VALUES.map(|value| run(&model, seed, value));
         assert!(first.len() > STEPS as usize);

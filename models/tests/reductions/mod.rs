@@ -178,10 +178,6 @@ fn is_too_bold(
 /// Builds a scenario. `cluster` has settings separated by spaces. In `scripts`, `,` separates steps
 /// and `|` separates clients.
 fn world(cluster: &str, scripts: &str, more: &str) -> Scenario {
-    let client =
-        |script: &str| format!("[[client]]\nsteps = {:?}\n", Vec::from_iter(script.split(',')));
-    let (cluster, clients) =
-        (cluster.replace(' ', "\n"), String::from_iter(scripts.split('|').map(client)));
-    let text = format!("format = 1\ntitle = 'A world'\n[cluster]\n{cluster}\n{clients}{more}");
-    Scenario::parse(&text, "a world").unwrap_or_else(|error| panic!("{error}"))
+    let clients = scripts.replace(',', ", ").replace('|', "; ");
+    crate::false_holds::scenario(&cluster.replace(' ', ", "), &clients, more)
 }

@@ -3,16 +3,8 @@
 use super::{GOOD, parse, refused};
 use dynamo_models::cluster_model::ClusterModel;
 
-const RING: &str = r#"format = 1
-title = "Where a key lives"
-[cluster]
-nodes = 4
-n = 2
-r = 1
-w = 1
-[[client]]
-steps = ["get k"]
-"#;
+const RING: &str =
+    "format = 1\nclient = [{ steps = ['get k'] }]\n[cluster]\nnodes = 4\nn = 2\nr = 1\nw = 1\n";
 
 /// The preference list of the key, with `lines` added to `[cluster]`.
 fn list(lines: &str) -> Vec<u64> {

@@ -15,9 +15,7 @@ const STALE: &str = r#"format = 1
 title = "Reads of one replica go backwards"
 cluster = { nodes = 2, n = 2, r = 1, w = 1, quorum = "strict", read-repair = "off", anti-entropy = "off", partitions = 64 }
 client = [{ steps = ["put k@0"] }, { steps = ["get k@0", "get k@1"] }]
-[expect]
-monotonic-reads = "refuted"
-no-lost-write = "holds"
+expect = { monotonic-reads = "refuted", no-lost-write = "holds" }
 "#;
 
 /// A scenario that allows crashes, drops, duplicates and timeouts.

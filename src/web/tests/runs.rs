@@ -100,8 +100,7 @@ title = "What the nodes held at 14:03"
 cluster = { nodes = 3, n = 3, r = 1, w = 1, quorum = "strict", anti-entropy = "off" }
 client = [{ steps = ["put cart@0"] }]
 past = { writes = ["v1 on 0 1"] }
-[expect]
-regular = "holds"
+expect = { regular = "holds" }
 "#;
     let answer = ask(&asked(&open(scenario), "data-go").remove(0));
     assert!(answer.contains("This breaks the guarantee"), "{answer}");
