@@ -1,14 +1,15 @@
-//! The assumptions about clocks and clients on which a "holds" rests: that clocks agree, and that
-//! no put arrives late.
+//! The assumptions about clocks and clients on which a "holds" verdict rests: that the clocks of
+//! all nodes agree, and that no put arrives after its client has given up.
 //!
-//! A [`Gap`](super::Gap) depends only on the scenario's faults. An assumption also depends on the
-//! goal, because it matters for only some properties and outcomes.
+//! An assumption is similar to a [`Gap`](super::Gap), which is a behaviour of real nodes that the
+//! scenario leaves out. But a gap depends only on the scenario's faults, while an assumption
+//! matters for only some properties and some lines of `[outcomes]`.
 
 use super::Report;
 use crate::scenario::internal::{Down, names_request, sought_line};
 use crate::scenario::{Ending, Fault, FaultMode, Kind, Property, Scenario, SetupStep};
 
-/// Runs of real clusters that a verdict leaves out.
+/// Something that can happen in a real cluster, but that a verdict assumes not to happen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Assumption {
@@ -16,9 +17,9 @@ pub struct Assumption {
     pub name: &'static str,
     /// The name in a list on the screen.
     pub(super) short_name: &'static str,
-    /// What is left out, as a noun phrase.
+    /// The behaviour that the verdict leaves out, as a noun phrase.
     pub what: &'static str,
-    /// The setting that adds these runs.
+    /// The scenario setting that adds this behaviour to the check.
     pub setting: Option<&'static str>,
 }
 
@@ -37,67 +38,101 @@ const NO_LATE_PUT: Assumption = Assumption {
 };
 
 impl Report {
-    /// The assumptions of a "holds" for `property`.
+    /// Returns the assumptions on which the verdict "holds" for `property` rests.
     pub(super) fn assumptions_of(&self, property: Property) -> Vec<Assumption> {
-        let (scenario, mut all) = (self.model.scenario(), Vec::new());
-        if assumes_equal_clocks(scenario) && self.follow_ups.with_skew.get(&property) != Some(&true)
-        {
-            all.push(EQUAL_CLOCKS);
+        let scenario = self.model.scenario();
+        // After the verdicts, a short extra search may have tried clocks that disagree. If the
+        // property holds there too, it does not depend on equal clocks.
+        let holds_with_skew = self.follow_ups.with_skew.get(&property) == Some(&true);
+        let mut assumptions = Vec::new();
+        if assumes_equal_clocks(scenario) && !holds_with_skew {
+            assumptions.push(EQUAL_CLOCKS);
         }
         if assumes_no_late_put(scenario) {
-            all.push(NO_LATE_PUT);
+            assumptions.push(NO_LATE_PUT);
         }
-        all
+        assumptions
     }
 
-    /// Returns the assumptions on which at least one "holds" of this report rests.
+    /// Returns the assumptions on which at least one "holds" verdict of this report rests.
     pub(super) fn assumptions(&self) -> Vec<Assumption> {
-        let (scenario, has_user_goals) =
-            (self.model.scenario(), self.user_goals.holding().next().is_some());
-        let mut made = Vec::new();
+        let scenario = self.model.scenario();
+        let some_user_goal_holds = self.user_goals.holding().next().is_some();
+        let mut needed = Vec::new();
         for (report, property) in self.holding() {
-            made.extend(report.assumptions_of(property));
+            needed.extend(report.assumptions_of(property));
         }
-        made.extend((has_user_goals && assumes_equal_clocks(scenario)).then_some(EQUAL_CLOCKS));
-        made.extend((has_user_goals && assumes_no_late_put(scenario)).then_some(NO_LATE_PUT));
-        [EQUAL_CLOCKS, NO_LATE_PUT].into_iter().filter(|one| made.contains(one)).collect()
+        // A property that a user has written in Rust is never checked again with skewed clocks, so
+        // it rests on every assumption of the scenario.
+        if some_user_goal_holds && assumes_equal_clocks(scenario) {
+            needed.push(EQUAL_CLOCKS);
+        }
+        if some_user_goal_holds && assumes_no_late_put(scenario) {
+            needed.push(NO_LATE_PUT);
+        }
+        // List each assumption at most once, and in a fixed order.
+        let all = [EQUAL_CLOCKS, NO_LATE_PUT];
+        all.into_iter().filter(|assumption| needed.contains(assumption)).collect()
     }
 }
 
-/// Whether the clocks of two nodes can decide between two writes, and the scenario lets them agree.
+/// Whether the verdicts on `scenario` assume that clocks agree. They do if timestamps from two
+/// nodes can decide between two writes of one key, and the scenario has no skewed clocks.
 pub(super) fn assumes_equal_clocks(scenario: &Scenario) -> bool {
-    let (cluster, puts) = (&scenario.cluster, scenario.puts());
-    let writes = |key| puts.iter().filter(|put| put.step.key == key).count();
+    let cluster = &scenario.cluster;
+    let puts = scenario.puts();
+    let count_puts_of = |key| puts.iter().filter(|put| put.step.key == key).count();
     cluster.versioning.has_stamps()
         && cluster.nodes > 1
         && !scenario.faults.skewed_clocks
-        && scenario.keys().into_iter().any(|key| writes(key) > 1)
+        && scenario.keys().into_iter().any(|key| count_puts_of(key) > 1)
 }
 
-/// Whether a fault can make a put fail in a run that the question is about, and the scenario has no late puts.
+/// Whether the verdicts on `scenario` assume that no put arrives after its client has given up.
+/// They do if the scenario has no such late puts, although a fault can make a put fail and the late
+/// arrival of some put could change a verdict.
 pub(super) fn assumes_no_late_put(scenario: &Scenario) -> bool {
     if scenario.faults.has(FaultMode::LatePuts) {
         return false;
     }
-    let mut faults = scenario.faults.left(Default::default()).iter();
-    let can_fail = !Down::of(&scenario.faults).is_none()
-        || faults.any(|(fault, _)| !matches!(fault, Fault::Duplicate | Fault::RepeatedPut));
-    can_fail && scenario.puts().iter().any(|put| may_matter(scenario, (put.client, put.index)))
+    let none_spent = Default::default();
+    let mut allowed_faults = scenario.faults.left(none_spent).iter();
+    let has_down_node = !Down::of(&scenario.faults).is_none();
+    // A duplicated message and a repeated put lose nothing, so they cannot make a put fail.
+    let put_can_fail = has_down_node
+        || allowed_faults.any(|(fault, _)| !matches!(fault, Fault::Duplicate | Fault::RepeatedPut));
+    put_can_fail && scenario.puts().iter().any(|put| may_matter(scenario, (put.client, put.index)))
 }
 
-/// Whether a late arrival of `put` could change the verdict. It cannot if the setup sends the put,
-/// because the setup also fixes its arrival. Nor can it if the scenario seeks an outcome that says
-/// that this put is stored, or that names no other request.
+/// Whether a late arrival of `put` could change the verdict. `put` is the index of a client, and
+/// the index of the request in that client's script.
 fn may_matter(scenario: &Scenario, put: (usize, usize)) -> bool {
     let (client, index) = put;
-    let is_call_of_client = |step: &&SetupStep| matches!(step, SetupStep::Once { kind: Kind::Call, of: Some(of), .. } if usize::from(*of) == client);
-    if index < scenario.setup.iter().filter(is_call_of_client).count() {
+    // The setup (the fixed first steps of every run) may send the client's first requests. It also
+    // fixes when they arrive, so they cannot be late.
+    let is_call_of_client = |step: &&SetupStep| match step {
+        SetupStep::Once { kind: Kind::Call, of: Some(caller), .. } => {
+            usize::from(*caller) == client
+        }
+        _ => false,
+    };
+    let calls_in_setup = scenario.setup.iter().filter(is_call_of_client).count();
+    if index < calls_in_setup {
         return false;
     }
-    let Some(line) = sought_line(scenario) else { return true };
-    let scripts = scenario.clients.iter().enumerate();
-    let requests =
-        scripts.flat_map(|(client, steps)| (0..steps.len()).map(move |step| (client, step)));
-    let named = Vec::from_iter(requests.filter(|request| names_request(line, *request)));
-    named != [put] && line.endings.get(&put) != Some(&Ending::Stored)
+    // Unless the search is for one line of `[outcomes]`, any other put may matter.
+    let Some(outcome) = sought_line(scenario) else { return true };
+    let mut named_requests = Vec::new();
+    for (client_index, script) in scenario.clients.iter().enumerate() {
+        for step_index in 0..script.len() {
+            if names_request(outcome, (client_index, step_index)) {
+                named_requests.push((client_index, step_index));
+            }
+        }
+    }
+    // A late arrival does not matter to an outcome that names no other request. Nor does it matter
+    // if the outcome says that the put is answered as stored, because then its client has waited.
+    let names_only_this_put = named_requests == [put];
+    let requires_put_stored = outcome.endings.get(&put) == Some(&Ending::Stored);
+    !names_only_this_put && !requires_put_stored
 }

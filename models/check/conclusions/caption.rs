@@ -1,10 +1,14 @@
-//! Builds the lines above a run in the Explorer and in the web page. They use the same words as
-//! `dynamo check`.
+//! Builds the lines that the Explorer and the web page show above a run (a sequence of steps). They
+//! use the same words as `dynamo check`.
+//!
+//! `Caption` says which property the run violates or which outcome it has, and why. `settings_line`
+//! describes the cluster. Two methods of `Conclusion` relate a verdict to the scenario's file.
 
 use super::conclusion::Conclusion;
 use crate::check::monitor::{broken_in, outcomes_of};
 use crate::check::planning::goal::Goal;
 use crate::check::{Report, Status};
+use crate::cluster_model::ClusterModel;
 use crate::cluster_model::internal::{actions_after_setup, labelled, model_like};
 use crate::cluster_model::numbers::counted;
 use crate::scenario::internal::{OPEN, brief_line};
@@ -12,66 +16,102 @@ use crate::scenario::{Scenario, Sought};
 use crate::trace::{Trace, varied_model_for};
 use std::collections::BTreeSet;
 
-/// The property that a run refutes, or the outcome that it has, with the cause.
+/// Says which property a run (a sequence of steps) violates, or which line of `[outcomes]` it makes
+/// true, and explains the cause.
 pub struct Caption {
-    /// See [`Conclusion::answer`].
+    /// The verdict as a sentence. See [`Conclusion::answer`].
     pub answer: String,
-    /// See [`Conclusion::cause`].
+    /// The explanation of how the steps lead to the verdict. See [`Conclusion::cause`].
     pub cause: String,
-    /// The steps of the cause, counted from 1, each with its action.
+    /// The steps that matter for the cause: the number of each, counted from 1, and its
+    /// description.
     pub steps: Vec<(usize, String)>,
 }
 
 impl Caption {
-    /// Describes the goal that `run` meets, or returns `None` if it meets none.
+    /// Describes the property that `run` violates, or the line of `[outcomes]` that it makes true.
+    /// Returns `None` if there is neither.
     ///
-    /// If it meets several, the line of `[outcomes]` with the index `line` comes first. Next comes
-    /// the property that the run refutes, and then an outcome that should never happen.
-    pub fn of(run: &Trace, line: Option<usize>) -> Option<Caption> {
-        let conclusion = conclusion(run, line)?;
+    /// If there are several, the line of `[outcomes]` with the index `preferred_line` comes first.
+    /// Next comes the property that `run` was recorded to refute, and then an outcome that should
+    /// never happen. Other outcomes follow, and other violated properties come last.
+    pub fn of(run: &Trace, preferred_line: Option<usize>) -> Option<Caption> {
+        let conclusion = conclusion_to_show(run, preferred_line)?;
         let explanation = conclusion.explanation()?;
-        let numbers = explanation.steps().into_iter().map(|it| it.min(run.steps.len()));
-        let steps = BTreeSet::from_iter(numbers).into_iter().filter_map(|number| {
-            Some((number, labelled(&run.model, &run.words(&run.steps[number.checked_sub(1)?]))))
-        });
+        // An explanation refers to the final state by the number after the last step. Show the last
+        // step in its place. The set removes the duplicate that this may create.
+        let last_step = run.steps.len();
+        let numbers: BTreeSet<usize> =
+            explanation.steps().into_iter().map(|number| number.min(last_step)).collect();
+        let mut steps = Vec::new();
+        for number in numbers {
+            // Steps are counted from 1, so the number 0 names no step.
+            if number > 0 {
+                let step = &run.steps[number - 1];
+                steps.push((number, labelled(&run.model, &run.words(step))));
+            }
+        }
         Some(Caption {
             answer: labelled(&run.model, &conclusion.answer()),
             cause: labelled(&run.model, &explanation.text()),
-            steps: steps.collect(),
+            steps,
         })
     }
 }
 
-/// Selects the goal as [`Caption::of`] describes, and returns the conclusion on it.
-fn conclusion(run: &Trace, line: Option<usize>) -> Option<Conclusion> {
-    let (scenario, met) = (run.model.scenario(), outcomes_of(run));
-    let claims = scenario.outcomes();
-    let lines = (0..claims.len()).filter(|it| met.iter().any(|one| one.name == claims[*it].name));
-    let best = lines.min_by_key(|it| (Some(*it) != line, claims[*it].is_possible));
-    let (goal, status, model, run) = match best.filter(|_| best == line || !run.refutes()) {
-        Some(line) => {
-            let model = model_like(&run.model, &scenario.clone().seeking(Sought::Line(line)));
-            (Goal::Outcome(Sought::Line(line)), Status::Reached, model.ok()?, run.clone())
-        }
-        None => {
-            let run = counterexample(run)?;
-            (Goal::Violation(run.property?), Status::Refuted, run.model.clone(), run)
-        }
-    };
-    let report = Report::of(&model, [None, None], Vec::new(), Vec::new());
-    Some(report.conclude(goal, status, Some(run)))
+/// Selects an outcome or a violated property of `run`, in the order that [`Caption::of`] describes,
+/// and returns the verdict on it.
+fn conclusion_to_show(run: &Trace, preferred_line: Option<usize>) -> Option<Conclusion> {
+    // If `run` refutes its recorded property, only the preferred outcome takes precedence.
+    if let Some(index) = best_outcome_line(run, preferred_line)
+        && (Some(index) == preferred_line || !run.refutes())
+    {
+        let outcome = Sought::Line(index);
+        let model = model_like(&run.model, &run.model.scenario().clone().seeking(outcome)).ok()?;
+        let report = report_without_searches(&model);
+        return Some(report.conclude(Goal::Outcome(outcome), Status::Reached, Some(run.clone())));
+    }
+    let violating_run = as_counterexample(run)?;
+    let goal = Goal::Violation(violating_run.property?);
+    let report = report_without_searches(&violating_run.model);
+    Some(report.conclude(goal, Status::Refuted, Some(violating_run)))
 }
 
-/// Returns `run` as a counterexample to a property that is false at its end. In the Explorer, a
-/// user can change the steps of a run, so it may now break another property than the recorded one.
-fn counterexample(run: &Trace) -> Option<Trace> {
+/// Returns the index of a line of `[outcomes]` that is true at the end of `run`, if there is one.
+/// `preferred_line` comes first, then a line that is claimed never to happen, and then any other.
+fn best_outcome_line(run: &Trace, preferred_line: Option<usize>) -> Option<usize> {
+    let claims = run.model.scenario().outcomes();
+    let reached = outcomes_of(run);
+    let is_reached = |index: usize| reached.iter().any(|claim| claim.name == claims[index].name);
+    let reached_lines = (0..claims.len()).filter(|index| is_reached(*index));
+    reached_lines.min_by_key(|index| {
+        // `false` is less than `true`, so the minimum has `false` in these fields if possible.
+        let is_other_line = Some(*index) != preferred_line;
+        (is_other_line, claims[*index].is_possible)
+    })
+}
+
+/// Returns a report that has no results. A `Conclusion` can only be built from a report, but a
+/// caption needs no search, because its steps are already known.
+fn report_without_searches(model: &ClusterModel) -> Report {
+    let searches = [None, None];
+    let judgements = Vec::new();
+    let methods = Vec::new();
+    Report::of(model, searches, judgements, methods)
+}
+
+/// Returns `run` as a counterexample to a property that is false at its end, if there is one. In
+/// the Explorer, a user can change the steps of `run`, so it may now break another property than
+/// the one that `run.property` records.
+fn as_counterexample(run: &Trace) -> Option<Trace> {
     if run.refutes() {
         return Some(run.clone());
     }
-    let property = Some(*broken_in(run, run.steps.len()).first()?);
-    let model =
-        varied_model_for(run.model.scenario(), run.model.variant().clone(), property).ok()?;
-    Some(Trace::new(&model, property, &actions_after_setup(run)))
+    // Replay the same actions in a model that evaluates the first property that is false now.
+    let property = *broken_in(run, run.steps.len()).first()?;
+    let variant = run.model.variant().clone();
+    let model = varied_model_for(run.model.scenario(), variant, Some(property)).ok()?;
+    Some(Trace::new(&model, Some(property), &actions_after_setup(run)))
 }
 
 /// Describes the cluster in one line, such as `3 nodes, N=3 R=1 W=2, strict quorum`.
@@ -81,15 +121,19 @@ pub fn settings_line(scenario: &Scenario) -> String {
 }
 
 impl Conclusion {
-    /// The index of the goal in `[outcomes]`.
+    /// If this verdict is on a line of `[outcomes]`, returns the index of that line.
     pub fn outcome_line(&self) -> Option<usize> {
         if let Goal::Outcome(Sought::Line(line)) = self.goal { Some(line) } else { None }
     }
 
-    /// Whether `scenario` only asks about this goal, and expects no particular verdict.
+    /// Whether `scenario` lists this outcome or property as an open question, which means that it
+    /// expects no particular verdict.
     pub fn is_question_of(&self, scenario: &Scenario) -> bool {
-        let claim = self.outcome_line().and_then(|it| scenario.outcomes().get(it));
-        claim.is_some_and(|it| it.expected() == OPEN)
-            || self.property().is_some_and(|it| scenario.expect.contains(&(it, None)))
+        if let Some(index) = self.outcome_line() {
+            return scenario.outcomes().get(index).is_some_and(|claim| claim.expected() == OPEN);
+        }
+        let no_expectation = None;
+        self.property()
+            .is_some_and(|property| scenario.expect.contains(&(property, no_expectation)))
     }
 }

@@ -1,8 +1,12 @@
-//! The verdict on one goal, with everything that limits it.
+//! The verdict on one goal, with everything that limits it. A goal is something that a check
+//! searches for: a violation of a property, a line of `[outcomes]`, or an example of mechanisms.
 //!
-//! A bare "holds" is easy to misread: it may have a bound on delays, be empty, or leave out what
-//! real nodes do. So each front end shows a [`Conclusion`], and none builds the text of a verdict
-//! itself.
+//! A bare "holds" is easy to misread. It may cover only a few late messages, be vacuously true, or
+//! leave out something that real nodes do. So each front end shows a [`Conclusion`], and none
+//! builds the text of a verdict itself.
+//!
+//! The first half of this file turns a `Conclusion` into text. The second half builds conclusions
+//! from a `Report`.
 
 use super::empty::has_sought_all_witnesses;
 use super::known::{Theorem, searched};
@@ -14,12 +18,13 @@ use crate::check::{
 use crate::cluster_model::internal::{Explanation, kept_session, unnoticed_crash};
 use crate::cluster_model::numbers::counted;
 use crate::scenario::internal::{self, in_words, sought_line};
-use crate::scenario::{ClientOutcome, Mechanism, Property, Sought};
+use crate::scenario::{ClientOutcome, Mechanism, Property, Scenario, Sought};
 use crate::trace::Trace;
 use dynamo_protocol::words::listed;
 use std::fmt;
 
-/// The verdict on a property, an outcome, some mechanisms, or a user's property.
+/// The verdict on one goal, with everything that limits that verdict. The goal is a built-in
+/// property, a line of `[outcomes]`, an example of some protocol mechanisms, or a user's property.
 #[derive(Clone)]
 pub struct Conclusion {
     pub(crate) goal: Goal,
@@ -36,35 +41,43 @@ pub struct Conclusion {
     pub(super) remarks: Vec<String>,
     /// The meaning of the verdict as a clause, such as `a get is stale`.
     pub(crate) words: String,
-    /// If the goal is a condition of an application, this has one line for each request of the run.
+    /// If the goal is a condition on a user's own client code (`Application`), this has one line of
+    /// text for each request of the counterexample or example.
     pub(super) requests: Vec<String>,
-    /// The line of `[outcomes]`, if the goal is one.
+    /// If the goal is a line of `[outcomes]`, these are the answers that the line asks about.
     line: Option<&'static ClientOutcome>,
-    /// The words that restrict a verdict without a run, such as ` with up to 1 delay`.
+    /// The words that restrict a verdict that has no counterexample or example, such as ` with up
+    /// to 1 delay`.
     pub(super) scope: String,
-    /// If the verdict is empty, this says why no run of the scenario could have met the goal.
+    /// If the verdict is empty (vacuously true), this says why the scenario could never have given
+    /// another verdict. For example, no client reads after its own write.
     pub empty: Option<String>,
-    /// Whether `empty` rests on complete searches. Otherwise the verdict only may be empty.
-    lacks_witness_for_sure: bool,
+    /// Whether the reason in `empty` is certain. That reason usually names an event that never
+    /// happens. If a search for such an event hit a limit, the verdict only may be vacuous.
+    is_vacuity_certain: bool,
     /// Clauses on what the check has not tried, although it could change the verdict: further
     /// nodes, other clients, skewed clocks or late puts.
     untried: Vec<String>,
-    /// If the goal has a run when the key has other owners, this names those owners.
+    /// If the verdict becomes the opposite when other nodes own the key, this names those nodes.
     elsewhere: Option<String>,
-    /// A sentence on the placements that the verdict covers, unless it covers all.
+    /// A sentence that says which placements of the keys on the ring the verdict covers. `None` if
+    /// the verdict covers all of them.
     pub placement: Option<String>,
-    /// For an outcome that never happens: answers that do happen, and differ from it only by
-    /// further siblings.
+    /// If the goal is an outcome that never happens, these are similar answers that do happen. They
+    /// differ from that outcome only in that a get returns further siblings.
     pub larger: Option<ClientOutcome>,
     /// The behaviours of real nodes that the searches do not cover.
     gaps: Vec<String>,
     /// The limit that has left the verdict inconclusive.
     pub(super) limit: Option<&'static str>,
-    /// A clause on how far an inconclusive search came, in all placements together.
+    /// If the verdict is inconclusive, this clause says how much was searched, such as `no
+    /// violation with up to 1 delay in 15 of 50 placements`.
     pub searched: Option<String>,
-    /// If the property is inconclusive, this is the theorem that proves it for the abstract model.
+    /// If the verdict on a property is inconclusive, this may name a theorem that proves the
+    /// property for an abstract model of the protocol.
     pub theorem: Option<Theorem>,
-    /// The scenario's bound on delays, unless the verdict holds without it.
+    /// The scenario's bound on delays (on how often a message is late). `None` if the scenario has
+    /// no bound, or if the verdict was shown without it.
     pub delays: Option<u8>,
 }
 
@@ -74,16 +87,20 @@ impl Conclusion {
         if let Goal::Violation(property) = self.goal { Some(property) } else { None }
     }
 
-    /// The mechanisms that one run must use. Empty for other goals.
+    /// If the goal is an example of protocol mechanisms, such as read repair, returns the
+    /// mechanisms that the example must use. For other goals, the list has no entries.
     pub fn mechanisms(&self) -> Vec<Mechanism> {
-        if let Goal::Example(marks) = self.goal { mechanisms(marks) } else { Vec::new() }
+        if let Goal::Example(bit_set) = self.goal { mechanisms(bit_set) } else { Vec::new() }
     }
 
-    /// The goal as a sentence, or else its name.
+    /// Describes the goal in a sentence, if it is a built-in property or a single mechanism.
+    /// Otherwise returns the goal's name.
     pub fn meaning(&self) -> String {
-        match (self.property(), &self.mechanisms()[..]) {
-            (Some(property), _) => property.meaning().into(),
-            (_, [mechanism]) => mechanism.meaning().to_string(),
+        if let Some(property) = self.property() {
+            return property.meaning().into();
+        }
+        match &self.mechanisms()[..] {
+            [mechanism] => mechanism.meaning().to_string(),
             _ => self.name.clone(),
         }
     }
@@ -99,11 +116,14 @@ impl Conclusion {
 
     /// Returns the opposite verdict in one word, such as `refuted` for a property that holds.
     pub fn opposite(&self) -> &'static str {
-        match (self.line, self.run.is_some()) {
-            (Some(_), true) => "never",
-            (Some(_), false) => "possible",
-            (None, true) => "holds",
-            (None, false) => "refuted",
+        let is_outcome = self.line.is_some();
+        let has_run = self.run.is_some();
+        if is_outcome {
+            // An outcome with an example is possible, so the opposite is `never`.
+            if has_run { "never" } else { "possible" }
+        } else {
+            // A property with a counterexample is refuted, so the opposite is `holds`.
+            if has_run { "holds" } else { "refuted" }
         }
     }
 
@@ -112,27 +132,32 @@ impl Conclusion {
         format!("{}{}", self.word(), self.scope)
     }
 
-    /// Returns [`Conclusion::claim`], followed by the length of its run or by its reservation.
+    /// Returns [`Conclusion::claim`], followed by the length of the counterexample or example. If
+    /// there is none, a clause with "but" may follow, which warns that the verdict is weaker than
+    /// it seems.
     pub fn verdict(&self) -> String {
         match (&self.run, self.reservation()) {
             (Some(run), _) => {
                 format!("{} after {}", self.claim(), counted(run.steps.len(), "action"))
             }
-            (None, Some(but)) => format!("{}, but {but}", self.claim()),
+            (None, Some(reservation)) => format!("{}, but {reservation}", self.claim()),
             (None, None) => self.claim(),
         }
     }
 
-    /// Returns a clause on why a verdict without a run says less than it seems to. The verdict may
-    /// be empty, other owners of the key may reverse it, or the check may have left out something
-    /// that matters.
+    /// Returns a clause that says why a verdict such as "holds" or "never" is weaker than it seems.
+    /// The verdict may be vacuously true, other owners of the key may reverse it, or the check may
+    /// have left out something that matters. Returns `None` if nothing of this applies.
     pub fn reservation(&self) -> Option<String> {
-        let opposite = self.opposite();
-        let elsewhere =
-            self.elsewhere.as_ref().map(|owners| format!("it is {opposite} with {owners}"));
-        let mut clauses = Vec::from_iter(self.empty.clone().or(elsewhere));
+        let mut clauses: Vec<String> = Vec::new();
+        if let Some(why_vacuous) = &self.empty {
+            clauses.push(why_vacuous.clone());
+        } else if let Some(owners) = &self.elsewhere {
+            let opposite = self.opposite();
+            clauses.push(format!("it is {opposite} with {owners}"));
+        }
         clauses.extend_from_slice(&self.untried);
-        (!clauses.is_empty()).then(|| clauses.join("; "))
+        if clauses.is_empty() { None } else { Some(clauses.join("; ")) }
     }
 
     /// The verdict with a capital letter.
@@ -144,74 +169,116 @@ impl Conclusion {
 
     /// The verdict as a sentence, such as `Possible: the get c0.2 finds nothing.`
     pub fn answer(&self) -> String {
-        let mut text = match (self.line, self.status) {
-            (Some(_), _) => self.claim(),
-            (None, Status::Holds) => format!("{} {}", self.name, self.claim()),
-            (None, _) => format!("{} is {}", self.name, self.claim()),
-        };
-        if self.line.is_some() {
-            text[..1].make_ascii_uppercase();
-        }
+        let is_outcome = self.line.is_some();
+        let subject = self.start_of_answer();
+        let meaning = &self.words;
+
+        // For an inconclusive verdict, say how much was searched. Without a partial result, say
+        // that nothing is known, unless a theorem applies.
         let is_unknown = self.status == Status::Inconclusive && self.theorem.is_none();
-        if let Some(far) = self.searched.as_deref().or(is_unknown.then_some("nothing is known")) {
-            return match self.line {
-                Some(_) => format!("{text}: {} ({far}).", self.words),
-                None => format!("{text}: {far}."),
+        let fallback = if is_unknown { Some("nothing is known") } else { None };
+        if let Some(extent) = self.searched.as_deref().or(fallback) {
+            return if is_outcome {
+                format!("{subject}: {meaning} ({extent}).")
+            } else {
+                format!("{subject}: {extent}.")
             };
         }
-        let says_little = self.empty.is_some() || !self.untried.is_empty();
-        match self.reservation() {
-            Some(but) if says_little && self.line.is_none() => format!("{text}, but {but}."),
-            Some(but) if self.empty.is_some() => {
-                let is = if self.lacks_witness_for_sure { "is" } else { "may be" };
-                format!("{text}: {}. This {is} EMPTY: {but}.", self.words)
-            }
-            Some(but) => format!("{text}: {}. But {but}.", self.words),
-            None if self.words.is_empty() => text + ".",
-            None => format!("{text}: {}.", self.words),
+
+        let Some(reservation) = self.reservation() else {
+            return if meaning.is_empty() {
+                subject + "."
+            } else {
+                format!("{subject}: {meaning}.")
+            };
+        };
+        let is_vacuous = self.empty.is_some();
+        let has_untried_cases = !self.untried.is_empty();
+        if !is_outcome && (is_vacuous || has_untried_cases) {
+            // Omit what the property means, because that would overstate such a weak verdict.
+            format!("{subject}, but {reservation}.")
+        } else if is_vacuous {
+            let verb = if self.is_vacuity_certain { "is" } else { "may be" };
+            format!("{subject}: {meaning}. This {verb} EMPTY: {reservation}.")
+        } else {
+            format!("{subject}: {meaning}. But {reservation}.")
         }
     }
 
-    /// Explains how the run violates the property, or how it leads to the outcome.
+    /// Returns the first words of the sentence that `answer` builds, such as `Possible`,
+    /// `no-lost-write holds` or `no-lost-write is refuted`.
+    fn start_of_answer(&self) -> String {
+        let is_outcome = self.line.is_some();
+        if is_outcome {
+            let mut claim = self.claim();
+            claim[..1].make_ascii_uppercase();
+            claim
+        } else if self.status == Status::Holds {
+            format!("{} {}", self.name, self.claim())
+        } else {
+            format!("{} is {}", self.name, self.claim())
+        }
+    }
+
+    /// Explains how the counterexample violates the property, or how the example leads to the
+    /// outcome. Returns `None` if the verdict has neither, or if the goal is of another kind.
     pub fn explanation(&self) -> Option<Explanation> {
-        Some(Explanation::of(self.run.as_ref().filter(|_| self.goal.has_flag())?, self.line))
+        let run = self.run.as_ref()?;
+        let is_property_or_outcome = self.goal.has_flag();
+        if is_property_or_outcome { Some(Explanation::of(run, self.line)) } else { None }
     }
 
-    /// The text of [`Conclusion::explanation`].
+    /// The text of [`Conclusion::explanation`]. `None` if there is nothing to say.
     pub fn cause(&self) -> Option<String> {
-        self.explanation().map(|it| it.text()).filter(|it| !it.is_empty())
+        let text = self.explanation()?.text();
+        if text.is_empty() { None } else { Some(text) }
     }
 
-    /// Whether the verdict is good news. `None` if it is inconclusive, or has a reservation.
+    /// Whether the verdict is good news. Returns `None` if the verdict is inconclusive, or if it
+    /// would be good news but comes with a warning, for example that it is vacuously true.
     pub fn is_good(&self) -> Option<bool> {
-        let is_good = match (self.goal, self.status) {
-            (_, Status::Inconclusive) => return None,
-            (Goal::Outcome(_), _) => self.outcome == Outcome::AsExpected,
-            (_, status) => matches!(status, Status::Holds | Status::Reached),
+        if self.status == Status::Inconclusive {
+            return None;
+        }
+        let is_good_news = match self.goal {
+            // An outcome is neither good nor bad in itself, so the scenario's expectation decides.
+            Goal::Outcome(_) => self.outcome == Outcome::AsExpected,
+            _ => matches!(self.status, Status::Holds | Status::Reached),
         };
-        if is_good && self.reservation().is_some() { None } else { Some(is_good) }
+        if is_good_news && self.reservation().is_some() { None } else { Some(is_good_news) }
     }
 
-    /// Returns a sentence that points out [`Conclusion::larger`], if there are such answers.
+    /// If an outcome never happens, but the same answers with further siblings do, returns a
+    /// sentence that points out those answers ([`Conclusion::larger`]).
     pub fn about_siblings(&self) -> Option<String> {
         let larger = self.larger.as_ref()?;
         Some(format!(
-            "`=` names all siblings. This does happen: {larger}. To ask for one sibling, write `has`."
+            "`=` names all siblings. This does happen: {larger}. To ask for one sibling, \
+             write `has`."
         ))
     }
 
-    /// All sentences that limit the verdict: remarks, placements, gaps, and how far a search came.
+    /// Returns all sentences that limit the verdict. They remark on the settings, say how far an
+    /// inconclusive search came, and name the placements of the keys that were covered and the
+    /// behaviours of real nodes that were not.
     pub fn caveats(&self) -> Vec<String> {
-        let mut all = self.remarks.clone();
-        all.extend(self.limit.map(|it| format!("The search is inconclusive, {it} came first.")));
-        all.extend(self.searched.iter().map(|it| format!("{}: {it}.", self.name)));
-        all.extend(self.theorem.map(|it| format!("{}: {it}", self.name)));
-        all.extend(self.about_siblings());
-        all.extend(self.placement.clone());
-        if !self.gaps.is_empty() {
-            all.push(format!("Real nodes do more under these faults: {}.", self.gaps.join("; ")));
+        let mut sentences = self.remarks.clone();
+        if let Some(limit) = self.limit {
+            sentences.push(format!("The search is inconclusive, {limit} came first."));
         }
-        all
+        if let Some(extent) = &self.searched {
+            sentences.push(format!("{}: {extent}.", self.name));
+        }
+        if let Some(theorem) = &self.theorem {
+            sentences.push(format!("{}: {theorem}", self.name));
+        }
+        sentences.extend(self.about_siblings());
+        sentences.extend(self.placement.clone());
+        if !self.gaps.is_empty() {
+            let behaviours = self.gaps.join("; ");
+            sentences.push(format!("Real nodes do more under these faults: {behaviours}."));
+        }
+        sentences
     }
 }
 
@@ -221,87 +288,119 @@ impl fmt::Display for Conclusion {
     }
 }
 
-/// Returns the caveats of all these conclusions, without repetitions.
-pub fn caveats(all: &[Conclusion]) -> Vec<String> {
-    each_once(all.iter().flat_map(Conclusion::caveats))
+/// Returns the sentences that limit any of these verdicts, without repetitions.
+pub fn caveats(conclusions: &[Conclusion]) -> Vec<String> {
+    each_once(conclusions.iter().flat_map(Conclusion::caveats))
 }
 
 /// Returns the remarks on settings that the user may have misunderstood, without repetitions.
-pub fn remarks(all: &[Conclusion]) -> Vec<String> {
-    each_once(all.iter().flat_map(|it| it.remarks.clone()))
+pub fn remarks(conclusions: &[Conclusion]) -> Vec<String> {
+    each_once(conclusions.iter().flat_map(|conclusion| conclusion.remarks.clone()))
 }
 
-/// Returns the sentences on which placements these conclusions cover, without repetitions.
-pub fn placements(all: &[Conclusion]) -> Vec<String> {
-    each_once(all.iter().filter_map(|it| it.placement.clone()))
+/// Returns the sentences that say which placements of the keys on the ring these verdicts cover,
+/// without repetitions.
+pub fn placements(conclusions: &[Conclusion]) -> Vec<String> {
+    each_once(conclusions.iter().filter_map(|conclusion| conclusion.placement.clone()))
 }
 
-fn each_once(all: impl Iterator<Item = String>) -> Vec<String> {
+/// Collects `sentences` in their order, and keeps only the first occurrence of each.
+fn each_once(sentences: impl Iterator<Item = String>) -> Vec<String> {
     let mut distinct = Vec::new();
-    for caveat in all {
-        if !distinct.contains(&caveat) {
-            distinct.push(caveat);
+    for sentence in sentences {
+        if !distinct.contains(&sentence) {
+            distinct.push(sentence);
         }
     }
     distinct
 }
 
-/// The verdict on one line of `[outcomes]`.
-pub fn conclusion_of_line(one: &OutcomeVerdict) -> Conclusion {
-    let report = &one.search.report;
+/// Returns the verdict on one line of `[outcomes]`, with everything that limits it.
+pub fn conclusion_of_line(verdict: &OutcomeVerdict) -> Conclusion {
+    // Each line has a report of its own, whose scenario records which line was searched for.
+    let report = &verdict.search.report;
     let goal = Goal::Outcome(report.model.scenario().sought().unwrap_or(Sought::Unlisted));
-    report.conclusion(goal, one.finding.clone(), one.outcome())
+    report.conclusion(goal, verdict.finding.clone(), verdict.outcome())
 }
 
-/// The verdict on a property of `report`.
-pub fn conclusion_on(report: &Report, one: &Judgement) -> Conclusion {
-    report.conclusion(Goal::Violation(one.property), report.finding_of(one), one.outcome())
+/// Returns the verdict on one built-in property of `report`, with everything that limits it.
+pub fn conclusion_on(report: &Report, judgement: &Judgement) -> Conclusion {
+    let goal = Goal::Violation(judgement.property);
+    report.conclusion(goal, report.finding_of(judgement), judgement.outcome())
 }
 
 /// Returns the verdict on the question whether the clients can get any answers that `list` lacks.
 pub fn conclusion_of_list(list: &OutcomeList) -> Conclusion {
-    let (report, goal) = (&list.search.report, Goal::Outcome(Sought::Unlisted));
+    let report = &list.search.report;
+    let goal = Goal::Outcome(Sought::Unlisted);
+    // The model records a reached outcome as a violation of a stand-in property, `goal.flag()`. If
+    // that property holds, no unlisted outcome can happen.
     let status = if report.holds(goal.flag()) { Status::Unreachable } else { Status::Inconclusive };
     let name = goal.name(report.model.scenario());
     let finding = Finding { name, status, trace: None, cleared: list.search.cleared() };
     report.conclusion(goal, finding, status.outcome())
 }
 
+/// Returns the meaning of a verdict as a clause, such as `a get is stale`. `run` is the verdict's
+/// counterexample or example. The result has no text if the goal has no such clause.
+fn meaning_of_verdict(
+    goal: Goal,
+    status: Status,
+    run: Option<&Trace>,
+    scenario: &Scenario,
+) -> String {
+    // A node may store a put that was reported to its client as refused. That is a special way to
+    // violate `no-false-failure`, so it has its own text.
+    if run.is_some_and(Explanation::is_false_refusal) {
+        return "a refused put takes effect".into();
+    }
+    if let Goal::Violation(property) = goal
+        && matches!(status, Status::Holds | Status::Refuted)
+    {
+        let [if_holds, if_refuted] = super::short_meanings::short_meaning(property, scenario);
+        return if status == Status::Holds { if_holds } else { if_refuted };
+    }
+    match sought_line(scenario) {
+        Some(answers) => in_words(answers, scenario),
+        None => String::new(),
+    }
+}
+
 impl Report {
-    /// Returns the conclusion on each goal of this report.
+    /// Returns all verdicts of this report, in this order: built-in properties, properties that the
+    /// user has written in Rust, lines of `[outcomes]`, and conditions on the user's client code.
     pub(crate) fn conclusions(&self) -> Vec<Conclusion> {
-        let mut all = Vec::from_iter(self.judgements.iter().map(|it| conclusion_on(self, it)));
-        for one in &self.user_goals.results {
-            all.push(self.conclusion(one.goal, one.finding.clone(), one.finding.status.outcome()));
+        let mut conclusions = Vec::new();
+        for judgement in &self.judgements {
+            conclusions.push(conclusion_on(self, judgement));
         }
-        all.extend(self.outcomes.iter().map(conclusion_of_line));
-        all.extend(self.combined.iter().flat_map(|combined| combined.conclusions.clone()));
-        all
+        for result in &self.user_goals.results {
+            let outcome = result.finding.status.outcome();
+            conclusions.push(self.conclusion(result.goal, result.finding.clone(), outcome));
+        }
+        conclusions.extend(self.outcomes.iter().map(conclusion_of_line));
+        if let Some(combined) = &self.combined {
+            conclusions.extend_from_slice(&combined.conclusions);
+        }
+        conclusions
     }
 
-    /// Builds the conclusion on `goal` from its finding, and from the limits that this report
-    /// knows.
+    /// Builds the conclusion on `goal` from the plain result in `finding`, and adds the limits that
+    /// this report knows. `outcome` says whether the verdict is the expected one.
     pub(crate) fn conclusion(&self, goal: Goal, finding: Finding, outcome: Outcome) -> Conclusion {
         let Finding { name, status, trace: run, cleared } = finding;
-        let name = if let Goal::Example(marks) = goal {
-            listed(mechanisms(marks), " and ")
+        // An example of several protocol mechanisms is named after all of them.
+        let name = if let Goal::Example(bit_set) = goal {
+            listed(mechanisms(bit_set), " and ")
         } else {
             name.into()
         };
         let scenario = self.model.scenario();
         let line = sought_line(scenario);
-        let words = match (goal, status) {
-            _ if run.as_ref().is_some_and(Explanation::is_false_refusal) => {
-                "a refused put takes effect".into()
-            }
-            (Goal::Violation(property), Status::Holds | Status::Refuted) => {
-                let [holds, refuted] = super::short_meanings::short_meaning(property, scenario);
-                if status == Status::Holds { holds } else { refuted }
-            }
-            _ => line.map(|it| in_words(it, scenario)).unwrap_or_default(),
-        };
+        let words = meaning_of_verdict(goal, status, run.as_ref(), scenario);
         let mut remarks = internal::remarks(scenario);
         remarks.extend(run.as_ref().and_then(unnoticed_crash));
+        // Start with a conclusion that has no limits. The code below adds those that apply.
         let mut conclusion = Conclusion {
             goal,
             name,
@@ -314,7 +413,7 @@ impl Report {
             line,
             scope: String::new(),
             empty: None,
-            lacks_witness_for_sure: has_sought_all_witnesses(self),
+            is_vacuity_certain: has_sought_all_witnesses(self),
             untried: Vec::new(),
             elsewhere: None,
             placement: None,
@@ -330,26 +429,30 @@ impl Report {
             conclusion.searched = searched(goal, &cleared);
             conclusion.theorem = Theorem::of(scenario, goal, self.details.followed_steps);
         } else if status.has_no_run() {
-            self.narrow(&mut conclusion);
+            self.add_limits_to_conclusion(&mut conclusion);
         }
         conclusion
     }
 
-    /// Adds to the conclusion on a goal without a run everything that limits it: its bound, its
-    /// gaps, and the reasons why it is empty.
-    fn narrow(&self, conclusion: &mut Conclusion) {
-        if conclusion.goal.has_flag()
-            && let Some(method) = self.method(conclusion.goal.flag())
-        {
-            conclusion.delays = method.bound(self.model.scenario());
+    /// Adds everything that limits a verdict for which no counterexample or example was found, such
+    /// as "holds" or "never": the bounds of the search, the behaviours of real nodes that it left
+    /// out, and the reasons why the verdict may be vacuously true.
+    fn add_limits_to_conclusion(&self, conclusion: &mut Conclusion) {
+        let scenario = self.model.scenario();
+        let is_property_or_outcome = conclusion.goal.has_flag();
+        // The scenario may bound the number of late messages. If the deciding search did not need
+        // that bound, the verdict does not name it.
+        if is_property_or_outcome && let Some(method) = self.method(conclusion.goal.flag()) {
+            conclusion.delays = method.bound(scenario);
         }
         if let Some(delays) = conclusion.delays {
             conclusion.scope += &format!(" {}", with_delays(delays));
         }
-        if self.details.has_past {
+        let continues_saved_trace = self.details.has_past;
+        if continues_saved_trace {
             conclusion.scope += " from here";
-            // This check covers only the continuations of one run. An outcome that the scenario
-            // calls possible need not be possible in each of them.
+            // This check covers only the continuations of one saved trace. An outcome that the
+            // scenario calls possible may be impossible after that trace, so this is no surprise.
             if conclusion.line.is_some() {
                 conclusion.outcome = Outcome::AsExpected;
             }
@@ -357,42 +460,60 @@ impl Report {
         if self.placed.missed > 0 {
             conclusion.scope += " in the searched placements";
         }
-        (conclusion.placement, conclusion.gaps) = (self.placement_caveat(), self.gaps());
-        conclusion.remarks.extend(
-            conclusion.line.and_then(|line| kept_session(&self.model, line)).map(String::from),
-        );
-        conclusion.untried.extend(internal::lack_of_nodes(self.model.scenario()));
-        if !conclusion.goal.has_flag() {
+        conclusion.placement = self.placement_caveat();
+        conclusion.gaps = self.gaps();
+        // An outcome may be impossible only because the clients keep their sessions.
+        if let Some(answers) = conclusion.line
+            && let Some(remark) = kept_session(&self.model, answers)
+        {
+            conclusion.remarks.push(remark.into());
+        }
+        conclusion.untried.extend(internal::lack_of_nodes(scenario));
+        // The remaining limits are known only for built-in properties and for outcomes.
+        if !is_property_or_outcome {
             conclusion.empty = self.why_user_goal_is_empty(conclusion.goal);
             return;
         }
-        (conclusion.empty, conclusion.larger) =
-            (self.why_empty(conclusion.goal.flag()), self.follow_ups.larger.clone());
-        if let (Some(property), None) = (conclusion.property(), &conclusion.empty) {
-            conclusion.untried.extend(super::clients::reservation(self.model.scenario(), property));
+
+        // The report stores its results by property. For an outcome, it uses a stand-in property.
+        let result_key = conclusion.goal.flag();
+        conclusion.empty = self.why_empty(result_key);
+        conclusion.larger = self.follow_ups.larger.clone();
+        // Warn if other clients might break the property. A vacuous verdict has a warning already.
+        if let Some(property) = conclusion.property()
+            && conclusion.empty.is_none()
+        {
+            conclusion.untried.extend(super::clients::reservation(scenario, property));
         }
-        if self.follow_ups.with_skew.get(&conclusion.goal.flag()) == Some(&false) {
+
+        // After the verdicts, short extra searches may have tried skewed clocks, late puts and
+        // other owners of the key. Name each of these changes that reverses the verdict.
+        let skew_reverses_verdict = self.follow_ups.with_skew.get(&result_key) == Some(&false);
+        if skew_reverses_verdict {
             conclusion.untried.push(format!("it is {} if clocks disagree", conclusion.opposite()));
         }
         if self.follow_ups.needs_late_put {
             let late = "if a put arrives after its client has given up (--with late-puts)";
             conclusion.untried.push(format!("it is {} {late}", conclusion.opposite()));
         }
-        match self.follow_ups.elsewhere.get(&conclusion.goal.flag()) {
+        match self.follow_ups.elsewhere.get(&result_key) {
+            // Nothing is known about other owners.
             None => {}
+            // The verdict is the same whichever nodes own the key, so it needs no such caveat.
             Some(Elsewhere::Same) => conclusion.placement = None,
             Some(Elsewhere::Opposite(owners)) => conclusion.elsewhere = Some(owners.clone()),
         }
     }
 
-    /// Builds a conclusion from a result that another search has produced, with the limits of this
-    /// report.
+    /// Builds a conclusion from a `status` and a `trace` that do not come from this report's own
+    /// searches. The conclusion still gets the limits that this report knows.
     pub(crate) fn conclude(&self, goal: Goal, status: Status, trace: Option<Trace>) -> Conclusion {
         let finding =
             Finding { name: goal.name(self.model.scenario()), status, trace, cleared: Vec::new() };
         self.conclusion(goal, finding, status.outcome())
     }
 
+    /// Returns the properties that the user has written in Rust and added to the check.
     #[cfg(feature = "stateright")]
     pub(crate) fn own_properties(&self) -> &crate::check::monitor::UserProperties {
         &self.user_goals.properties
