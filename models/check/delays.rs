@@ -1,5 +1,8 @@
-//! The results of the searches with a bound on delays. If a property has no verdict, they say up to
-//! how many delays it has no violation.
+//! The results of the searches with a bound on delays. If a property has no verdict, these results
+//! say up to how many delays the property has no violation.
+//!
+//! A *delay* is one deviation from the usual order of events, such as a message that arrives late.
+//! `docs/search.md` lists all kinds of delay.
 
 use super::searching::small_change::Omitted;
 use super::{Method, Report, Verdict};
@@ -7,7 +10,8 @@ use crate::cluster_model::numbers::counted;
 use crate::scenario::Property;
 use std::fmt;
 
-/// How far one placement of the keys was searched without finding a violation of a property.
+/// How far one placement (one assignment of the keys to nodes) was searched without finding a
+/// violation of a property.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Cleared {
@@ -16,10 +20,11 @@ pub struct Cleared {
     /// The runs that were searched.
     pub runs: Runs,
     /// A weaker result, for the case that `runs` is [`Runs::None`] because no search with missed
-    /// heartbeats has ended. The property has no violation with this many delays, if no node misses
-    /// a heartbeat or checks its disk.
+    /// heartbeats has ended. The property has no violation with this many delays, provided that no
+    /// node misses a heartbeat or checks its disk after a restart.
     pub delays_without_heartbeats: Option<u8>,
-    /// If the search `small-change` has found no violation in this placement, what that search left out.
+    /// The search `small-change` tries only a small part of a large layout change. If that search
+    /// has found no violation here, this field says which features of the scenario it left out.
     pub(crate) small_change: Option<Omitted>,
 }
 
@@ -36,14 +41,15 @@ pub enum Runs {
 }
 
 impl Cleared {
-    /// Whether no search with a delay has ended.
+    /// Whether there is no result yet, because no search with at least one delay has ended.
     pub fn is_empty(&self) -> bool {
         self.runs == Runs::None && self.delays_without_heartbeats.is_none()
     }
 
-    /// Describes these runs in one clause. `absence` says what they lack, such as `no violation`.
+    /// Describes the searched runs in one clause. `absence` says what the search did not find in
+    /// those runs, such as `no violation`.
     pub(super) fn words(&self, absence: &str) -> String {
-        let mut text = match (self.runs, self.delays_without_heartbeats) {
+        let mut text: String = match (self.runs, self.delays_without_heartbeats) {
             (Runs::None, None) => "no bounded search has ended".into(),
             (Runs::None, Some(delays)) => format!(
                 "{absence} in any run {} in which no node misses a heartbeat or checks its disk",
@@ -52,7 +58,9 @@ impl Cleared {
             (Runs::UpTo(delays), _) => format!("{absence} in any run {}", with_delays(delays)),
             (Runs::All, _) => format!("{absence} in any run"),
         };
-        text.extend(self.placement.iter().map(|placement| format!(", for {placement}")));
+        if let Some(placement) = &self.placement {
+            text += &format!(", for {placement}");
+        }
         text
     }
 }
@@ -65,39 +73,56 @@ impl Runs {
 }
 
 impl Report {
-    /// Whether `can-converge` is undecided, because the replicas need more delays to agree.
+    /// Whether the scenario has a bound on delays, and `can-converge` is the only undecided
+    /// property. The replicas may then need more delays to agree than the bound allows.
     pub(super) fn is_stuck_within_bound(&self) -> bool {
-        let open = self.judgements.iter().filter(|it| it.verdict == Verdict::Inconclusive);
-        self.model.scenario().delays().is_some()
-            && open.map(|it| it.property).eq([Property::CanConverge])
+        let has_delay_bound = self.model.scenario().delays().is_some();
+        let undecided: Vec<Property> = self
+            .judgements
+            .iter()
+            .filter(|judgement| judgement.verdict == Verdict::Inconclusive)
+            .map(|judgement| judgement.property)
+            .collect();
+        has_delay_bound && undecided == [Property::CanConverge]
     }
 
-    /// How far `property` was searched in each placement, in the order of the search.
-    /// Empty if the property is refuted, or holds without a bound on delays.
+    /// Returns how far `property` was searched in each placement (each assignment of the keys to
+    /// nodes), in the order of the search. The list is empty if the property is refuted, or holds
+    /// without a bound on delays.
     pub fn cleared(&self, property: Property) -> Vec<Cleared> {
-        let mut verdicts = self.judgements.iter().filter(|it| it.property == property);
-        let is_bounded = verdicts.any(|it| it.verdict == Verdict::Inconclusive)
-            || self.method(property) == Some(Method::Bounded);
-        let all = self.details.cleared.iter().filter(|it| is_bounded && it.0 == property);
-        all.map(|(_, cleared)| cleared.clone()).collect()
+        let is_inconclusive = self.judgements.iter().any(|judgement| {
+            judgement.property == property && judgement.verdict == Verdict::Inconclusive
+        });
+        let holds_within_bound = self.method(property) == Some(Method::Bounded);
+        let mut placements = Vec::new();
+        if is_inconclusive || holds_within_bound {
+            for (searched_property, placement) in &self.details.cleared {
+                if *searched_property == property {
+                    placements.push(placement.clone());
+                }
+            }
+        }
+        placements
     }
 
     /// Returns a bound on delays within which `property` has no violation. The bound is that of the
-    /// first placement that was not searched completely. [`Report::cleared`] has those of all
-    /// placements.
+    /// first placement (assignment of the keys to nodes) that was not searched completely.
+    /// [`Report::cleared`] has the bounds of all placements.
     pub fn delays(&self, property: Property) -> Option<u8> {
-        self.cleared(property).iter().find(|it| it.runs != Runs::All)?.runs.delays()
+        let placements = self.cleared(property);
+        let first_incomplete = placements.iter().find(|placement| placement.runs != Runs::All)?;
+        first_incomplete.runs.delays()
     }
 }
 
-/// Prints `no violation in any run with up to 2 delays, for k on n0 -> n1`.
+/// Prints a clause such as `no violation in any run with up to 2 delays, for k on n0 -> n1`.
 impl fmt::Display for Cleared {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.words("no violation"))
     }
 }
 
-/// The words for a bound: `with up to 2 delays`.
+/// Describes a bound on delays, as in `with up to 2 delays`.
 #[doc(hidden)]
 pub fn with_delays(delays: u8) -> String {
     format!("with up to {}", counted(delays.into(), "delay"))

@@ -3,7 +3,8 @@
 use super::can_judge_depth_first;
 use crate::scenario::Property;
 
-/// The model that a [`Check`](super::Check) searches. Both encodings have the same actions and the same verdicts.
+/// The model that a [`Check`](super::Check) searches. Both encodings have the same actions and
+/// the same verdicts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Encoding {
@@ -16,6 +17,7 @@ pub enum Encoding {
 }
 
 impl Encoding {
+    /// Returns the engine that searches this model if the user chooses none.
     pub(super) fn usual_engine(self) -> Engine {
         match self {
             Encoding::Cluster => Engine::Dynamo,
@@ -25,16 +27,16 @@ impl Encoding {
     }
 }
 
-/// The search that a [`Check`](super::Check) runs.
+/// The search algorithm that a [`Check`](super::Check) uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Engine {
-    /// Our engine, breadth-first. The default for the cluster model.
+    /// This project's own breadth-first search. It is the default for the cluster model.
     Dynamo,
-    /// Our engine, depth-first, in less memory. Counterexamples are not the shortest, and
-    /// `converges` is not checked.
+    /// This project's own depth-first search, which needs less memory. Its counterexamples may not
+    /// be the shortest, and it does not check the properties about convergence.
     DynamoDfs,
-    /// Stateright's breadth-first checker. The default for actors.
+    /// Stateright's breadth-first checker. It is the default for the actor model.
     #[cfg(feature = "stateright")]
     StaterightBfs,
     /// Stateright's depth-first checker.
@@ -48,8 +50,10 @@ impl Engine {
     /// check.
     #[doc(hidden)]
     pub fn can_judge(self, encoding: Encoding, property: Property) -> bool {
+        if encoding != Encoding::Cluster {
+            return true;
+        }
         match self {
-            _ if encoding != Encoding::Cluster => true,
             Engine::Dynamo => true,
             Engine::DynamoDfs => can_judge_depth_first(property),
             #[cfg(feature = "stateright")]

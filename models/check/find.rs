@@ -1,5 +1,8 @@
 //! Finds a run that violates a property, or a run that exercises a protocol mechanism. The run is a
 //! shortest one, unless [`Trace::may_be_longer`] is set.
+//!
+//! Each function calls its argument `report` with the progress of the search. The search stops if
+//! `report` returns false.
 
 use super::Encoding;
 use super::finder::Finder;
@@ -59,13 +62,13 @@ pub fn example_in(
     Finder::new(limits, report).brief(encoding).example(scenario, mechanisms)
 }
 
-/// Searches for the shortest continuation of `run` from `step` that violates `property`. Returns
-/// the run up to `step`, followed by that continuation.
+/// Keeps the first `step` steps of `run`, and searches for the shortest continuation that violates
+/// `property`. Returns those first steps, followed by the continuation.
 ///
-/// If `property` is `None`, tries all of the scenario's properties that are not yet violated.
-/// `faults` is the number of additional faults to allow. Their kinds are those in `Fault::USUAL`,
-/// plus any that the scenario enables. If `faults` is `None`, the unused part of the scenario's
-/// fault budget applies.
+/// If `property` is `None`, the search tries all of the scenario's properties that are not yet
+/// violated. `faults` is the number of additional faults to allow. Their kinds are those in
+/// `Fault::USUAL`, plus any that the scenario enables. If `faults` is `None`, the continuation may
+/// have the faults that the scenario allows and that the first steps have not used.
 pub fn continuation(
     run: &Trace,
     step: usize,

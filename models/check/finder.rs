@@ -1,5 +1,9 @@
-//! Searches for one run, for the front ends that show it: `dynamo trace`, the Explorer and the web
-//! page. Each search is a [`Check`] of only some of the scenario's goals.
+//! Searches for one run (a sequence of steps), for the front ends that show it: `dynamo trace`, the
+//! Explorer and the web page. The run is a counterexample, an example of an outcome or of protocol
+//! mechanisms, or the continuation of a saved run.
+//!
+//! Each search is a [`Check`] whose `Focus` restricts it to some of the scenario's properties and
+//! outcomes. `first_run_of` then picks the run to show from the report of that check.
 
 use super::builder::Focus;
 use super::conclusions::conclusion::Conclusion;
@@ -25,15 +29,20 @@ pub enum Found {
     Inconclusive,
 }
 
-/// Runs several such searches under one time limit, and collects their verdicts.
+/// Searches for counterexamples and examples. All searches of one `Finder` share one time limit,
+/// and the `Finder` collects their verdicts.
 pub struct Finder<'a> {
-    /// The model that is searched. A continuation always uses the cluster model.
+    /// The model that is searched. A search that continues a saved run ignores this field, and
+    /// always uses the cluster model.
     pub encoding: Encoding,
     /// Whether each search ends after a fixed effort, as with [`Check::quick`].
     pub is_quick: bool,
+    /// Set if the caller wants only a run and no verdict. The value is the budget of states for the
+    /// gap searches, which add missed heartbeats and a restarted node's check of its disk.
     brief_states: Option<u64>,
     deadline: Deadline,
     progress: &'a mut dyn FnMut(&Progress) -> bool,
+    /// The reports of all searches so far.
     reports: Vec<Report>,
 }
 
@@ -50,160 +59,217 @@ impl<'a> Finder<'a> {
         }
     }
 
-    /// Gives the gap searches a small budget. This is for a caller that wants only the run, and
-    /// never reads [`Finder::conclusions`].
+    /// Selects the model to search, and skips the optional searches that only refine the caveats
+    /// of a "holds", such as those with other owners or with skewed clocks. This is for a caller
+    /// that wants only the run, and never reads [`Finder::conclusions`].
     pub(super) fn brief(self, encoding: Encoding) -> Finder<'a> {
         Finder { encoding, brief_states: Some(THOROUGH_STATES), ..self }
     }
 
-    /// The verdicts of all questions so far.
+    /// Returns the verdicts of all searches so far.
     pub fn conclusions(&self) -> Vec<Conclusion> {
         self.reports.iter().flat_map(Report::conclusions).collect()
     }
 
-    /// See [`super::find::counterexample`].
+    /// Searches for a run that violates `property`. If `property` is `None`, any of the scenario's
+    /// properties will do. See [`super::find::counterexample`].
     pub fn counterexample(
         &mut self,
         scenario: &Scenario,
         property: Option<Property>,
     ) -> Result<Found, ModelError> {
-        let scenario = &asking(scenario, property);
-        let focus = |properties| Focus { properties, ends_at_first_run: true, ..Focus::default() };
-        let expected = scenario.expect.iter().find(|it| it.1 == Some(Expectation::Refuted));
-        let first = property.or(expected.map(|it| it.0));
-        if let Some(first) = first {
-            let found = self.ask(scenario, focus(vec![first]), None)?;
-            if property.is_some() || !matches!(found, Found::Holds) {
+        let scenario = &scenario_with_property(scenario, property);
+        let focus_on =
+            |properties| Focus { properties, ends_at_first_run: true, ..Focus::default() };
+        if let Some(property) = property {
+            return self.search(scenario, focus_on(vec![property]), Vec::new());
+        }
+        // Start with the first property that the scenario expects to be refuted, if there is one.
+        // Try the other properties only if that property turns out to hold.
+        let expected_to_fail = scenario
+            .expect
+            .iter()
+            .find(|(_, expectation)| *expectation == Some(Expectation::Refuted))
+            .map(|(property, _)| *property);
+        if let Some(property) = expected_to_fail {
+            let found = self.search(scenario, focus_on(vec![property]), Vec::new())?;
+            if matches!(found, Found::Trace(_) | Found::Inconclusive) {
                 return Ok(found);
             }
         }
-        let others = scenario.expect.iter().map(|it| it.0).filter(|it| Some(*it) != first);
-        self.ask(scenario, focus(others.collect()), None)
+        let mut others = listed_properties(scenario);
+        others.retain(|property| Some(*property) != expected_to_fail);
+        self.search(scenario, focus_on(others), Vec::new())
     }
 
-    /// A run with one of the scenario's outcomes. One that is expected never to happen comes first.
+    /// Searches for a run with one of the outcomes in the scenario's `[outcomes]`. The search
+    /// prefers an outcome that the scenario claims never to happen.
     pub fn outcome(&mut self, scenario: &Scenario) -> Result<Found, ModelError> {
-        self.ask(scenario, Focus { has_outcomes: true, ..Focus::default() }, None)
+        let only_outcomes = Focus { has_outcomes: true, ..Focus::default() };
+        self.search(scenario, only_outcomes, Vec::new())
     }
 
-    /// A counterexample, or else a run with one of the outcomes.
+    /// Searches for a counterexample, or else for a run with one of the scenario's outcomes.
     pub fn any(&mut self, scenario: &Scenario) -> Result<Found, ModelError> {
-        let found = self.counterexample(scenario, None)?;
-        if matches!(found, Found::Trace(_)) || scenario.outcomes().is_empty() {
-            return Ok(found);
+        let counterexample = self.counterexample(scenario, None)?;
+        if matches!(counterexample, Found::Trace(_)) || scenario.outcomes().is_empty() {
+            return Ok(counterexample);
         }
-        let outcome = self.outcome(scenario)?;
-        let is_wrong = self
-            .reports
-            .iter()
-            .flat_map(Report::outcomes)
-            .any(|it| it.outcome() == Outcome::Different && it.finding.trace.is_some());
-        Ok(if is_wrong || matches!(found, Found::Holds) { outcome } else { found })
+        let run_with_outcome = self.outcome(scenario)?;
+        let properties_hold = matches!(counterexample, Found::Holds);
+        let has_unexpected_run = self.reports.iter().flat_map(Report::outcomes).any(|verdict| {
+            verdict.outcome() == Outcome::Different && verdict.finding.trace.is_some()
+        });
+        if properties_hold || has_unexpected_run {
+            Ok(run_with_outcome)
+        } else {
+            // The search for a counterexample was inconclusive. A run with an expected outcome
+            // must not hide that.
+            Ok(Found::Inconclusive)
+        }
     }
 
-    /// One run that uses all `mechanisms`.
+    /// Searches for one run that uses all `mechanisms`.
     pub fn example(
         &mut self,
         scenario: &Scenario,
         mechanisms: &[Mechanism],
     ) -> Result<Found, ModelError> {
-        self.ask(scenario, Focus::default(), Some(marks(mechanisms)))
+        let no_properties_or_outcomes = Focus::default();
+        self.search(scenario, no_properties_or_outcomes, vec![marks(mechanisms)])
     }
 
-    /// See [`super::find::continuation`].
+    /// Searches for a counterexample that begins with the first `step` steps of `run`. See
+    /// [`super::find::continuation`].
     pub fn continuation(
         &mut self,
         (run, step): (&Trace, usize),
         property: Option<Property>,
         faults: Option<u8>,
     ) -> Result<Found, ModelError> {
+        // Every run begins with the scenario's setup, so a continuation cannot start within it.
         let step = step.clamp(run.model.setup().len(), run.steps.len());
         let spent = run.before(step).spent;
-        let mut scenario = asking(run.model.scenario(), property);
-        if let Some(more) = faults {
-            let named = scenario.faults.budgets.iter().map(|(fault, _)| fault);
-            for fault in named.chain(Fault::USUAL.iter().copied()) {
-                scenario.faults.budgets[fault] = spent[fault] + more;
+        let mut scenario = scenario_with_property(run.model.scenario(), property);
+        // The limits on faults apply to the whole run. So each new limit is the number of faults in
+        // the first steps, plus the additional faults.
+        if let Some(additional) = faults {
+            let enabled_faults = scenario.faults.budgets.iter().map(|(fault, _)| fault);
+            for fault in enabled_faults.chain(Fault::USUAL.iter().copied()) {
+                scenario.faults.budgets[fault] = spent[fault] + additional;
             }
-            scenario.faults.total = Some(spent.total() + more);
+            scenario.faults.total = Some(spent.total() + additional);
         }
-        let mut focus = Focus { ends_at_first_run: true, has_outcomes: false, ..after(run, step) };
+        let mut focus =
+            Focus { ends_at_first_run: true, has_outcomes: false, ..focus_after(run, step) };
         if let Some(property) = property {
             focus.properties = vec![property];
         }
-        self.ask(&scenario, focus, None)
+        self.search(&scenario, focus, Vec::new())
     }
 
-    /// Decides each property and outcome in the runs that continue `run`.
+    /// Checks all runs that continue `run` after its last step. Decides each outcome, and each
+    /// property that `run` has not already violated.
     pub fn ahead(&mut self, run: &Trace) -> Result<Found, ModelError> {
-        self.ask(run.model.scenario(), after(run, run.steps.len()), None)
+        let focus = focus_after(run, run.steps.len());
+        self.search(run.model.scenario(), focus, Vec::new())
     }
 
-    fn ask(
+    /// Checks the properties and outcomes in `focus`, keeps the report, and returns the run to
+    /// show. Each entry of `examples` is a set of protocol mechanisms, for which the check also
+    /// seeks one run that uses them all.
+    fn search(
         &mut self,
         scenario: &Scenario,
         focus: Focus,
-        example: Option<Marks>,
+        examples: Vec<Marks>,
     ) -> Result<Found, ModelError> {
-        let encoding = if focus.past.is_some() { Encoding::Cluster } else { self.encoding };
+        let continues_saved_run = focus.past.is_some();
+        let encoding = if continues_saved_run { Encoding::Cluster } else { self.encoding };
         let mut check = Check::new(scenario)
             .encoding(encoding)
             .limits(self.deadline.left())
             .progress(&mut *self.progress);
-        (check.focus, check.examples, check.is_quick) =
-            (Some(focus), Vec::from_iter(example), self.is_quick);
+        check.focus = Some(focus);
+        check.examples = examples;
+        check.is_quick = self.is_quick;
         check.brief_states = self.brief_states;
         let report = match check.run() {
             Ok(report) => report,
             Err(CheckError::Model(error)) => return Err(error),
-            // Stateright cannot keep a limit on memory. No other error is possible without files.
+            // This check uses no files. So the only other error is a limit on memory, which
+            // Stateright's checker cannot enforce.
             Err(_) => return Ok(Found::Inconclusive),
         };
-        let found = found(&report);
+        let found = first_run_of(&report);
         self.reports.push(report);
         found
     }
 }
 
-/// Returns the focus for a search that continues `run` after `step` steps. It leaves out the
-/// properties that these steps have already violated.
-fn after(run: &Trace, step: usize) -> Focus {
-    let listed = run.model.scenario().expect.iter().map(|it| it.0);
-    let past = run.steps[run.model.setup().len()..step].iter().map(|it| it.action.clone());
-    let broken = broken_in(run, step);
+/// Returns the properties that `scenario` asks to check.
+fn listed_properties(scenario: &Scenario) -> Vec<Property> {
+    scenario.expect.iter().map(|(property, _)| *property).collect()
+}
+
+/// Restricts a check to the runs that begin with the first `step` steps of `run`. The check covers
+/// all outcomes, and the properties that these steps have not already violated.
+fn focus_after(run: &Trace, step: usize) -> Focus {
+    // The model takes the steps of the scenario's setup by itself, so leave them out.
+    let steps_after_setup = &run.steps[run.model.setup().len()..step];
+    let already_violated = broken_in(run, step);
+    let mut properties = listed_properties(run.model.scenario());
+    properties.retain(|property| !already_violated.contains(property));
     Focus {
-        properties: listed.filter(|it| !broken.contains(it)).collect(),
+        properties,
         has_outcomes: true,
         ends_at_first_run: false,
-        past: Some(past.collect()),
+        past: Some(steps_after_setup.iter().map(|taken| taken.action.clone()).collect()),
     }
 }
 
-fn asking(scenario: &Scenario, property: Option<Property>) -> Scenario {
-    let mut asked = scenario.clone();
-    let new = property.filter(|it| scenario.expect.iter().all(|(listed, _)| listed != it));
-    asked.expect.extend(new.map(|it| (it, None)));
-    asked
+/// Returns a copy of `scenario` that also checks `property`, if one is given.
+fn scenario_with_property(scenario: &Scenario, property: Option<Property>) -> Scenario {
+    let mut extended = scenario.clone();
+    if let Some(property) = property
+        && !listed_properties(scenario).contains(&property)
+    {
+        let no_expected_verdict = None;
+        extended.expect.push((property, no_expected_verdict));
+    }
+    extended
 }
 
-/// Returns the first run of `report`. The run is replayed in a model without symmetry, because that
-/// is how a trace file or a link will replay it.
-fn found(report: &Report) -> Result<Found, ModelError> {
-    let mut findings = Vec::from_iter(report.judgements.iter().map(|it| report.finding_of(it)));
+/// Picks the run of `report` that a front end shows. Counterexamples of built-in properties come
+/// first, then runs with outcomes, and then the other runs, such as examples of mechanisms.
+fn first_run_of(report: &Report) -> Result<Found, ModelError> {
+    let mut findings =
+        Vec::from_iter(report.judgements.iter().map(|judgement| report.finding_of(judgement)));
+    // If the check continues a saved run, prefer the violation that needs the fewest steps.
     if report.details.has_past {
-        findings.sort_by_key(|it| it.trace.as_ref().map(|run| run.steps.len()));
+        findings.sort_by_key(|finding| finding.trace.as_ref().map(|run| run.steps.len()));
     }
+    // Prefer the outcomes that the scenario claims never to happen: `false` sorts before `true`.
     let mut outcomes = Vec::from_iter(&report.outcomes);
-    outcomes.sort_by_key(|it| it.claim.is_possible);
-    findings.extend(outcomes.iter().map(|it| it.finding.clone()));
-    findings.extend(report.user_goals.results.iter().map(|it| it.finding.clone()));
-    let Some(run) = findings.iter().find_map(|it| it.trace.as_ref()) else {
-        let is_open = findings.iter().any(|it| it.status == Status::Inconclusive);
-        return Ok(if is_open { Found::Inconclusive } else { Found::Holds });
+    outcomes.sort_by_key(|outcome| outcome.claim.is_possible);
+    findings.extend(outcomes.iter().map(|outcome| outcome.finding.clone()));
+    findings.extend(report.user_goals.results.iter().map(|result| result.finding.clone()));
+
+    let Some(run) = findings.iter().find_map(|finding| finding.trace.as_ref()) else {
+        let is_undecided = findings.iter().any(|finding| finding.status == Status::Inconclusive);
+        return Ok(if is_undecided { Found::Inconclusive } else { Found::Holds });
     };
+    Ok(Found::Trace(Box::new(replay_without_symmetry(run)?)))
+}
+
+/// Replays `run` in a model without symmetry reduction, because that is how a trace file or a link
+/// will replay the run.
+fn replay_without_symmetry(run: &Trace) -> Result<Trace, ModelError> {
     let actions = actions_after_setup(run);
-    let mut plain =
-        Trace::new(&model_for(run.model.scenario(), run.property)?, run.property, &actions);
-    plain.may_be_longer = run.may_be_longer;
-    Ok(Found::Trace(plain.reaching(&Vec::from_iter(run.reaches().iter().map(|it| it.0))).into()))
+    let model = model_for(run.model.scenario(), run.property)?;
+    let mut replayed = Trace::new(&model, run.property, &actions);
+    replayed.may_be_longer = run.may_be_longer;
+    // If the run is an example of protocol mechanisms, label the steps that use them again.
+    let mechanisms = Vec::from_iter(run.reaches().iter().map(|(mechanism, _)| *mechanism));
+    Ok(replayed.reaching(&mechanisms))
 }

@@ -1,13 +1,16 @@
-//! Says which "holds" verdicts are *empty* (vacuous). For example, `read-your-writes` holds in a
-//! scenario in which no client reads after its own write, but that says nothing about the protocol.
+//! Says which "holds" verdicts are *empty*, that is, vacuously true. For example,
+//! `read-your-writes` holds in a scenario in which no client reads after its own write, but that
+//! says nothing about the protocol.
 //!
 //! A verdict is empty if a *required event* happens in no run. Such an event is a fault or a
-//! command that the scenario asks for, or the premise of the property. `Demand` in
-//! `cluster_model/search/demands.rs` lists them. A run in which the event happens is its *witness*,
-//! and `searching/follow_ups.rs` has looked for those.
+//! command that the scenario asks for, or the precondition of the property. `Demand` in
+//! `cluster_model/search/demands.rs` lists these events. An example run in which the event happens
+//! is called its *witness*. `searching/follow_ups.rs` has already looked for the witnesses, and
+//! this file describes the missing ones. It also detects a few cases that need no search, such as a
+//! layout change that moves no key.
 //!
-//! A witness in any placement of the keys is enough. But `down = 1` makes a claim for each node
-//! that can be down, so each choice of that node needs its own witness.
+//! One example run is enough for an event, whichever nodes own the keys in that run. But `down = 1`
+//! makes a claim for each node that can be down, so each choice of that node needs its own example.
 
 use crate::check::Report;
 use crate::check::monitor::Monitor;
@@ -21,95 +24,148 @@ use crate::scenario::{Property, Versioning};
 
 impl Report {
     /// If `property` holds only because nothing can break it, returns the reasons, such as "no
-    /// client reads after its own write". They include those of [`Report::never_happens`].
+    /// client reads after its own write". The reasons include those of [`Report::never_happens`].
     pub fn why_empty(&self, property: Property) -> Option<String> {
-        let mut reasons = self.holds(property).then(|| self.never_happens())?;
+        if !self.holds(property) {
+            return None;
+        }
+        let mut reasons = self.never_happens();
         reasons.extend(self.missing_premise(property));
-        (!reasons.is_empty()).then(|| reasons.join("; "))
+        join_reasons(&reasons)
     }
 
-    /// Returns one sentence for each command, kind of fault and switch of the scenario that happens
-    /// in no run.
+    /// Returns one sentence for each event that the scenario asks for, but that happens in no run.
+    /// Such an event is a command, a client's step that waits for another step, a kind of fault, or
+    /// the effect of an optional setting.
     pub fn never_happens(&self) -> Vec<String> {
-        let asked = Demand::of_scenario(&self.model);
-        asked.filter_map(|event| self.unmet(event)).collect()
+        let required_events = Demand::of_scenario(&self.model);
+        required_events.filter_map(|event| self.describe_missing_event(event)).collect()
     }
 
-    /// Returns the reason why `property` alone is empty, such as a premise that no run has.
-    /// [`Report::why_empty`] adds the reasons that concern all properties.
+    /// If `property` holds only vacuously, returns the reason that is specific to this property,
+    /// such as a precondition that no run meets. [`Report::why_empty`] adds the reasons that
+    /// concern all properties.
     #[doc(hidden)]
     pub fn missing_premise(&self, property: Property) -> Option<String> {
-        let model = self.holds(property).then_some(&self.model)?;
-        // A change that moves no key tests nothing of safety. It still tests convergence, which
-        // also requires that all nodes agree on the layout.
-        if let Some(why) = self.idle_change().filter(|_| !property.is_about_convergence()) {
-            return Some(why);
+        if !self.holds(property) {
+            return None;
         }
-        let decided = |(down, models): &(Down, Vec<&ClusterModel>)| {
-            Some((*down, decided_by_setup(models, property)?.to_string()))
-        };
-        let unmet = || premises_of(model, property).into_iter().find_map(|it| self.unmet(it));
-        self.naming_the_choice(self.placed.choices().iter().filter_map(decided).collect())
-            .or_else(unmet)
-            .or_else(|| self.lack_of_overlap(property))
+        // A layout change that moves no key tests nothing of safety. It still tests convergence,
+        // which also requires that all nodes agree on the layout.
+        if let Some(reason) = self.idle_change()
+            && !property.is_about_convergence()
+        {
+            return Some(reason);
+        }
+        // The scenario's setup or its settings alone may make a violation impossible. That can
+        // depend on which nodes are down, so test each choice of those nodes.
+        let mut setup_reasons = Vec::new();
+        for (down, models) in self.placed.choices() {
+            if let Some(reason) = decided_by_setup(&models, property) {
+                setup_reasons.push((down, reason.to_string()));
+            }
+        }
+        if let Some(reason) = self.first_reason_with_down_nodes(setup_reasons) {
+            return Some(reason);
+        }
+        // A violation may need an event that happens in no run, such as a read after a write.
+        for precondition in premises_of(&self.model, property) {
+            if let Some(reason) = self.describe_missing_event(precondition) {
+                return Some(reason);
+            }
+        }
+        self.lack_of_overlap(property)
     }
 
-    /// Returns why `no-lost-write` is empty under last-writer-wins.
+    /// Returns the reason why `no-lost-write` can hold only vacuously under last-writer-wins.
+    /// Returns `None` for any other property or kind of versioning.
     ///
-    /// That scheme always loses one of two concurrent acknowledged puts. So if the property holds,
-    /// the scenario has no such puts, and no search for a witness is needed.
+    /// Last-writer-wins always loses one of two concurrent acknowledged puts. So if the property
+    /// holds, the scenario has no such puts, and the check need not search for an example of them.
     pub(crate) fn lack_of_overlap(&self, property: Property) -> Option<String> {
-        let is_register = self.model.scenario().cluster.versioning == Versioning::LastWriterWins;
-        (is_register && property == Property::NoLostWrite)
-            .then(|| "no concurrent write was tried, and last-writer-wins can lose one".into())
+        let versioning = self.model.scenario().cluster.versioning;
+        if versioning == Versioning::LastWriterWins && property == Property::NoLostWrite {
+            Some("no concurrent write was tried, and last-writer-wins can lose one".into())
+        } else {
+            None
+        }
     }
 
-    /// Returns the reasons why the verdict on a property that a user has written is empty. A
-    /// liveness property is also empty if its condition is already true in the initial state.
+    /// Returns the reasons why a property that a user has written in Rust holds only vacuously, or
+    /// `None` if there is no such reason. A liveness property is also vacuous if its condition is
+    /// already true in the initial state.
     pub(crate) fn why_user_goal_is_empty(&self, goal: Goal) -> Option<String> {
         let mut reasons = self.never_happens();
         reasons.extend(self.idle_change());
         if let Goal::User { name, is_liveness: true, .. } = goal {
-            let invariant = Goal::User { name, is_wanted: false, is_liveness: false };
-            let is_true = |model| {
-                Monitor::new(invariant, model, &self.user_goals.properties)
-                    .is_some_and(|at| !at.is_met())
+            // Evaluate the condition in the initial state, as if it were an invariant. A new
+            // `Monitor` starts in that state, and `is_met` says that the invariant is violated.
+            let violation = Goal::User { name, is_wanted: false, is_liveness: false };
+            let is_true_at_start = |model| {
+                Monitor::new(violation, model, &self.user_goals.properties)
+                    .is_some_and(|monitor| !monitor.is_met())
             };
-            if self.placed.models.iter().all(is_true) {
+            if self.placed.models.iter().all(is_true_at_start) {
                 reasons.push("it is true from the start".into());
             }
         }
-        (!reasons.is_empty()).then(|| reasons.join("; "))
+        join_reasons(&reasons)
     }
 
-    /// Returns a reason if the scenario has a layout change in which no key gets a new owner. If a
-    /// command is always refused, that is the better reason, and this function returns `None`.
+    /// If the scenario has a layout change in which no key gets a new owner, returns a sentence
+    /// that says so. Returns `None` if some operator command is accepted in no run, because that
+    /// explains better why the change tests nothing.
     fn idle_change(&self) -> Option<String> {
-        let stays = has_changes(self.model.scenario())
-            && !self.placed.models.iter().any(ClusterModel::moves_a_key);
-        let is_refused = |it| matches!(it, Demand::Order(..)) && self.unmet(it).is_some();
-        (stays && !Demand::of_scenario(&self.model).any(is_refused))
-            .then(|| "no key moves in the change".into())
+        if !has_changes(self.model.scenario()) {
+            return None;
+        }
+        if self.placed.models.iter().any(ClusterModel::moves_a_key) {
+            return None;
+        }
+        for event in Demand::of_scenario(&self.model) {
+            let is_command = matches!(event, Demand::Order(..));
+            if is_command && self.describe_missing_event(event).is_some() {
+                return None;
+            }
+        }
+        Some("no key moves in the change".into())
     }
 
-    /// Returns a sentence that says that `event` never happens, or `None` if it has a witness.
-    fn unmet(&self, event: Demand) -> Option<String> {
-        let its = self.follow_ups.unmet.iter().filter(|(_, it)| it.demand == event);
-        self.naming_the_choice(its.map(|(down, it)| (*down, it.to_string())).collect())
+    /// Returns a sentence that says that `event` never happens. Returns `None` unless the check has
+    /// looked for a run with that event and has found none.
+    fn describe_missing_event(&self, event: Demand) -> Option<String> {
+        let mut reasons = Vec::new();
+        for (down, missing) in &self.follow_ups.unmet {
+            if missing.demand == event {
+                reasons.push((*down, missing.to_string()));
+            }
+        }
+        self.first_reason_with_down_nodes(reasons)
     }
 
-    /// Returns the first of `reasons`. Each reason belongs to one choice of the nodes that are
-    /// down. If some choices have no reason, the text names the choice to which it applies.
-    fn naming_the_choice(&self, reasons: Vec<(Down, String)>) -> Option<String> {
+    /// Returns the first of `reasons`. Each reason belongs to one choice of the nodes that are down
+    /// from the start. If some choices have no reason, the text names the nodes of the first
+    /// reason, as in `with n1 down, ...`.
+    fn first_reason_with_down_nodes(&self, reasons: Vec<(Down, String)>) -> Option<String> {
         let (down, reason) = reasons.first()?;
-        let down = NodeNumbers::of(self.model.scenario()).down(*down);
-        let is_in_all = reasons.len() == self.placed.choices().len();
-        Some(if is_in_all { reason.clone() } else { format!("with {down} down, {reason}") })
+        let down_nodes = NodeNumbers::of(self.model.scenario()).down(*down);
+        let each_choice_has_a_reason = reasons.len() == self.placed.choices().len();
+        if each_choice_has_a_reason {
+            Some(reason.clone())
+        } else {
+            Some(format!("with {down_nodes} down, {reason}"))
+        }
     }
 }
 
-/// Whether each search for a missing witness ran to its end. If one did not, a verdict only may be
-/// empty.
+/// Joins `reasons` with semicolons. Returns `None` if there are no reasons.
+fn join_reasons(reasons: &[String]) -> Option<String> {
+    if reasons.is_empty() { None } else { Some(reasons.join("; ")) }
+}
+
+/// Whether each event for which the check found no example run (no *witness*) is certain never to
+/// happen. If a limit stopped one of those searches, the event may still be possible. The report
+/// can then only say that a verdict may be vacuous.
 pub fn has_sought_all_witnesses(report: &Report) -> bool {
-    report.follow_ups.unmet.iter().all(|(_, unmet)| unmet.is_certain)
+    report.follow_ups.unmet.iter().all(|(_, missing)| missing.is_certain)
 }

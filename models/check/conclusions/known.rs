@@ -1,6 +1,9 @@
-//! Describes what is known about a goal that has no verdict yet: how far it was searched, and
-//! whether a theorem covers it. A running check prints this as its status, and an inconclusive one
-//! in its report.
+//! Describes what is known about a goal (a property, an outcome or an example) that has no verdict
+//! yet. An inconclusive check prints this in its report. The file has three parts:
+//!
+//! - `Theorem` says that a proof about the abstract model covers the goal.
+//! - `searched` says which runs were searched without success.
+//! - `Known` is the status that a running check prints for each goal, also for a decided one.
 
 use crate::check::planning::goal::Goal;
 use crate::check::planning::query::Query;
@@ -20,25 +23,30 @@ use std::fmt;
 pub struct Theorem {
     /// The names of the theorems, as `dynamo prove` prints them.
     pub names: &'static [&'static str],
-    /// The number of steps in which the searches have compared the code with the model. The code
-    /// has followed the model in all of them.
+    /// The number of steps in which the searches have compared the protocol code with the proved
+    /// model. The code has followed the model in all of these steps.
     pub steps: u64,
 }
 
 impl Theorem {
     /// Returns the theorem that covers `goal` in `scenario`, if there is one. `steps` is the result
-    /// of `Query::followed_steps`. If it is `None`, the code was not seen to follow the model, so
-    /// no theorem applies.
+    /// of `Query::followed_steps`. If `steps` is `None`, the protocol code was not seen to follow
+    /// the proved model, so no theorem applies.
     pub(super) fn of(scenario: &Scenario, goal: Goal, steps: Option<u64>) -> Option<Theorem> {
         let Goal::Violation(property) = goal else { return None };
-        Some(Theorem { steps: steps?, names: theorems_for(scenario, property)? })
+        let steps = steps?;
+        let names = theorems_for(scenario, property)?;
+        Some(Theorem { names, steps })
     }
 }
 
 impl fmt::Display for Theorem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (names, steps) = (self.names.join(", "), grouped(self.steps));
+        let names = self.names.join(", ");
+        let steps = grouped(self.steps);
         let unit = if self.steps == 1 { "step" } else { "steps" };
+        // A comparison of single steps tests only safety rules. Convergence is a liveness property,
+        // so for its theorems the sentence claims less.
         let rules = if self.names == CONVERGENCE { "its safety rules" } else { "it" };
         write!(
             f,
@@ -47,16 +55,22 @@ impl fmt::Display for Theorem {
     }
 }
 
-/// The set of runs that was searched in one placement. The variants are ordered from the smallest
-/// set to the largest.
+/// The set of runs that was searched in one placement (one assignment of the keys to nodes). The
+/// variants are ordered from the smallest set to the largest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Extent {
+    /// The runs with at most this many delays, in which no node misses a heartbeat or checks its
+    /// disk after a restart.
     WithoutHeartbeats(u8),
+    /// The runs with at most this many delays, such as late messages.
     Delays(u8),
+    /// All runs.
     All,
 }
 
 impl Extent {
+    /// Returns the set of runs that `cleared` describes, or `None` if no search with at least one
+    /// delay has ended.
     fn of(cleared: &Cleared) -> Option<Extent> {
         match cleared.runs {
             Runs::None => cleared.delays_without_heartbeats.map(Extent::WithoutHeartbeats),
@@ -65,6 +79,7 @@ impl Extent {
         }
     }
 
+    /// Describes the set of runs in a phrase that can follow `no violation`.
     fn words(self) -> String {
         match self {
             Extent::WithoutHeartbeats(delays) => {
@@ -76,37 +91,43 @@ impl Extent {
     }
 }
 
-/// Says in one clause how far `goal` was searched in all placements, as in `no violation with up to
-/// 1 delay in 15 of 50 placements`. Returns `None` if no bounded search has ended.
+/// Says in one clause how far `goal` was searched, as in `no violation with up to 1 delay in 15 of
+/// 50 placements`. `placements` has one entry for each assignment of the keys to nodes. Returns
+/// `None` if no search with at least one delay has ended.
 pub(super) fn searched(goal: Goal, placements: &[Cleared]) -> Option<String> {
     let absence = match goal {
         Goal::Violation(_) | Goal::User { is_wanted: false, .. } => "no violation",
         Goal::Outcome(Sought::Unlisted) => "no other outcome",
         _ => "not found",
     };
+    // If no search of the whole scenario has ended, a search of a small part of it may have.
     if placements.iter().all(Cleared::is_empty) {
-        return placements.iter().find_map(|cleared| small_change(absence, cleared));
+        return placements.iter().find_map(|placement| describe_small_change(absence, placement));
     }
     if let [only] = placements {
         return Some(only.words(absence));
     }
-    let all = placements.len();
+    // Count the placements that were searched equally far. The text starts with the largest set of
+    // runs, which is the last key of the sorted map, and goes on to the smaller sets.
+    let total = placements.len();
     let mut counts = BTreeMap::new();
     for extent in placements.iter().filter_map(Extent::of) {
         *counts.entry(extent).or_insert(0) += 1;
     }
     let (widest, count) = counts.pop_last()?;
-    let mut text = format!("{absence} {} in {count} of {all} placements", widest.words());
+    let mut text = format!("{absence} {} in {count} of {total} placements", widest.words());
     for (extent, count) in counts.into_iter().rev() {
         text += &format!(", and {} in {count} more", extent.words());
     }
     Some(text)
 }
 
-/// Describes the result of the search `small-change`, as in `no violation with up to 1 delay and no
-/// fault, for k on n0 n1 -> n0 n2`.
-fn small_change(absence: &str, cleared: &Cleared) -> Option<String> {
-    let omitted = cleared.small_change?;
+/// Describes the result of the search `small-change`, which tries only a small part of a large
+/// layout change. An example is `no violation with up to 1 delay and no fault, for k on n0 n1 -> n0
+/// n2`. Returns `None` if that search has no result for this assignment of the keys to nodes.
+fn describe_small_change(absence: &str, placement: &Cleared) -> Option<String> {
+    let omitted = placement.small_change?;
+    // The search `small-change` always allows one delay.
     let mut limits = vec![with_delays(1)];
     if omitted.contacts {
         limits.push("fixed nodes for the clients".into());
@@ -114,64 +135,78 @@ fn small_change(absence: &str, cleared: &Cleared) -> Option<String> {
     if omitted.faults {
         limits.push("no fault".into());
     }
-    let owners = cleared.placement.as_ref()?;
+    let owners = placement.placement.as_ref()?;
     Some(format!("{absence} {}, for {owners}", listed(limits, " and ")))
 }
 
-/// The status of one goal while the check is still running.
+/// The status of one goal (a property, an outcome or an example) while the check is still running.
 #[derive(Clone, Debug)]
 pub struct Known {
     /// The name of the goal, as the user writes it.
     pub name: &'static str,
-    /// The verdict without its caveats, or else how far the goal was searched.
+    /// The verdict without its caveats. If there is no verdict yet, how far the goal was searched.
     pub words: String,
     /// Whether the goal has no verdict yet.
     pub is_open: bool,
-    /// The number of placements that are finished, up to the first one that is still open.
+    /// The number of placements (assignments of the keys to nodes) in which the goal is shown to
+    /// have no run. The count stops at the first placement that is still undecided.
     pub finished: usize,
-    /// The number of all placements.
+    /// The number of all placements, that is, of the assignments of the keys to nodes.
     pub placements: usize,
     /// The theorem that covers the goal, if the goal is a property without a verdict.
     pub theorem: Option<Theorem>,
-    /// If the goal has a run that the scenario does not expect, this is the cause of that run.
+    /// An explanation of the run that reaches the goal, if the scenario expects no such run.
     pub surprise: Option<String>,
 }
 
 impl Query<'_> {
-    /// Returns the status of each goal that the user has asked for. It is cheap, because it reads
-    /// only the records. It lacks the caveats of a final verdict, which need further searches.
+    /// Returns the status of each goal that the user has asked for. This is cheap, because it reads
+    /// only the results of the searches so far. A status lacks the caveats of a final verdict,
+    /// which need further searches.
     pub(crate) fn known(&self) -> Vec<Known> {
         let mut goals = Vec::new();
-        for goal in self.tasks.iter().flat_map(|it| &it.goals) {
-            if !goals.contains(goal) && !matches!(goal, Goal::Lemma(_)) {
+        for goal in self.tasks.iter().flat_map(|task| &task.goals) {
+            // A `Lemma` is a property that the check has added by itself, to rule out an outcome.
+            let is_asked_by_user = !matches!(goal, Goal::Lemma(_));
+            if is_asked_by_user && !goals.contains(goal) {
                 goals.push(*goal);
             }
         }
-        let steps = self.followed_steps();
-        goals.into_iter().map(|goal| self.known_of(goal, steps)).collect()
+        let followed_steps = self.followed_steps();
+        goals.into_iter().map(|goal| self.known_of(goal, followed_steps)).collect()
     }
 
-    fn known_of(&self, goal: Goal, steps: Option<u64>) -> Known {
-        let [with_run, without] = match goal {
-            Goal::Violation(_) | Goal::User { is_wanted: false, .. } => ["refuted", "holds"],
-            Goal::Outcome(_) => ["possible", "never"],
-            _ => ["reached", "unreachable"],
+    /// Returns the status of `goal`. `followed_steps` is the number of steps in which the protocol
+    /// code was seen to follow the proved model, or `None` if no theorem can apply.
+    fn known_of(&self, goal: Goal, followed_steps: Option<u64>) -> Known {
+        // For every kind of goal, `Refuted` means that a run reaches the goal, and `Holds` means
+        // that no run does. The user reads other words, which depend on the kind of goal.
+        let (word_with_run, word_without_run) = match goal {
+            Goal::Violation(_) | Goal::User { is_wanted: false, .. } => ("refuted", "holds"),
+            Goal::Outcome(_) => ("possible", "never"),
+            _ => ("reached", "unreachable"),
         };
         let (verdict, method) = self.verdict(goal);
         let is_open = verdict == Verdict::Inconclusive;
-        let (finished, placements) = (self.finished_placements(goal), self.tasks_for(goal).count());
-        let words = match (verdict, method.and_then(|method| method.bound(self.scenario))) {
-            (Verdict::Refuted(_), _) => with_run.into(),
-            (Verdict::Holds, None) => without.into(),
-            (Verdict::Holds, Some(delays)) => format!("{without} {}", with_delays(delays)),
+        let finished = self.finished_placements(goal);
+        let placements = self.tasks_for(goal).count();
+        let delay_bound = method.and_then(|method| method.bound(self.scenario));
+        let words = match (verdict, delay_bound) {
+            (Verdict::Refuted(_), _) => word_with_run.into(),
+            (Verdict::Holds, None) => word_without_run.into(),
+            (Verdict::Holds, Some(delays)) => format!("{word_without_run} {}", with_delays(delays)),
             (Verdict::Inconclusive, _) => {
-                let far = searched(goal, &Vec::from_iter(self.cleared_in_each(goal)));
-                let count = format!("finished in {finished} of {placements} placements");
-                let far = far.or((placements > 1).then_some(count));
-                far.map_or("open".into(), |far| format!("open, {far}"))
+                let searched_runs = Vec::from_iter(self.cleared_in_each(goal));
+                if let Some(progress) = searched(goal, &searched_runs) {
+                    format!("open, {progress}")
+                } else if placements > 1 {
+                    format!("open, finished in {finished} of {placements} placements")
+                } else {
+                    "open".into()
+                }
             }
         };
-        let theorem = Theorem::of(self.scenario, goal, steps).filter(|_| is_open);
+        let theorem = if is_open { Theorem::of(self.scenario, goal, followed_steps) } else { None };
         let surprise = self.surprise(goal);
         Known {
             name: goal.name(self.scenario),
@@ -184,18 +219,22 @@ impl Query<'_> {
         }
     }
 
-    /// Explains the run of `goal`, if the scenario expects that there is none.
+    /// Explains the first run that was found for `goal`, if the scenario expects no such run.
     fn surprise(&self, goal: Goal) -> Option<String> {
-        let ((run, _), claims) = (self.runs(goal).next()?, self.scenario.outcomes());
-        let (property, line) = match goal {
+        let (run, _) = self.runs(goal).next()?;
+        let claims = self.scenario.outcomes();
+        let mut violated_property = None;
+        let mut forbidden_outcome = None;
+        match goal {
             Goal::Violation(property) if self.judgement(goal).outcome() == Outcome::Different => {
-                (Some(property), None)
+                violated_property = Some(property);
             }
-            Goal::Outcome(Sought::Line(line)) if claims[line].expected() == "never" => {
-                (None, Some(&claims[line].outcome))
+            Goal::Outcome(Sought::Line(index)) if claims[index].expected() == "never" => {
+                forbidden_outcome = Some(&claims[index].outcome);
             }
             _ => return None,
-        };
-        Some(Explanation::of(&Trace::new(&run.model, property, &run.actions), line).text())
+        }
+        let trace = Trace::new(&run.model, violated_property, &run.actions);
+        Some(Explanation::of(&trace, forbidden_outcome).text())
     }
 }

@@ -7,33 +7,55 @@ use std::collections::BTreeSet;
 /// Returns a sentence on the number of states and the kinds of search, such as `Searched 385
 /// states: an abstraction of the runs.`
 pub fn method_line(report: &Report) -> String {
-    // Only the verdicts without a run depend on a method. For an inconclusive verdict, the method
-    // is `None`.
-    let properties =
-        report.judgements.iter().filter(|one| !matches!(one.verdict, Verdict::Refuted(_)));
-    let lines = report.outcomes().iter().filter(|line| line.finding.status != Status::Reached);
-    let mut methods = Vec::from_iter(properties.map(|one| report.method(one.property)));
-    methods.extend(lines.map(|line| line.search.method()));
-    let mut parts = Vec::new();
+    let methods = methods_of_verdicts_without_run(report);
+    // Name each kind of search that was used. Add its number of verdicts, unless it gave them all.
+    let mut clauses = Vec::new();
     for (method, words) in [
         (Some(Method::Exhaustive), "every run"),
         (Some(Method::Bounded), "every run within the delays"),
         (Some(Method::Abstraction), "an abstraction of the runs"),
         (None, "some runs"),
     ] {
-        match methods.iter().filter(|other| **other == method).count() {
-            0 => {}
-            count if count == methods.len() => parts.push(words.to_string()),
-            count => parts.push(format!("{words} for {}", counted(count, "verdict"))),
+        let count = methods.iter().filter(|used| **used == method).count();
+        if count == 0 {
+            // No verdict comes from this kind of search.
+            continue;
+        }
+        if count == methods.len() {
+            clauses.push(words.to_string());
+        } else {
+            clauses.push(format!("{words} for {}", counted(count, "verdict")));
         }
     }
-    let unit = if report.unique() == 1 { "state" } else { "states" };
-    let colon = if parts.is_empty() { "" } else { ": " };
-    let mut text =
-        format!("Searched {} {unit}{colon}{}.", grouped(report.unique()), parts.join(", "));
-    let lemmas = report.outcomes().iter().filter_map(|line| line.search.report.details.lemma);
-    for lemma in BTreeSet::from_iter(lemmas) {
-        text += &format!(" A \"never\" follows from {lemma}, which holds.");
+    let states = report.unique();
+    let unit = if states == 1 { "state" } else { "states" };
+    let colon = if clauses.is_empty() { "" } else { ": " };
+    let mut text = format!("Searched {} {unit}{colon}{}.", grouped(states), clauses.join(", "));
+
+    // The check can also show that an outcome never happens by checking a property that rules the
+    // outcome out. The field `lemma` holds that property. Name each such property once.
+    let ruling_properties =
+        report.outcomes().iter().filter_map(|outcome| outcome.search.report.details.lemma);
+    for property in BTreeSet::from_iter(ruling_properties) {
+        text += &format!(" A \"never\" follows from {property}, which holds.");
     }
     text
+}
+
+/// Returns the kind of search behind each verdict on a property or an outcome for which no run was
+/// found. The entry for an inconclusive verdict is `None`. Verdicts with a run are left out,
+/// because the run is their evidence, whichever search found it.
+fn methods_of_verdicts_without_run(report: &Report) -> Vec<Option<Method>> {
+    let mut methods = Vec::new();
+    for judgement in &report.judgements {
+        if !matches!(judgement.verdict, Verdict::Refuted(_)) {
+            methods.push(report.method(judgement.property));
+        }
+    }
+    for outcome in report.outcomes() {
+        if outcome.finding.status != Status::Reached {
+            methods.push(outcome.search.method());
+        }
+    }
+    methods
 }

@@ -3,13 +3,15 @@
 //!
 //! | file | what it describes |
 //! |---|---|
-//! | `conclusion.rs` | the verdict on one goal, with everything that limits it |
+//! | `conclusion.rs` | the verdict on one property or outcome, with everything that limits it |
 //! | `header.rs` | the cluster, the clients and the faults that were checked |
 //! | `short_meanings.rs` | each property, in a few words |
 //! | `method.rs` | the searches that gave the verdicts |
-//! | `empty.rs`, `clients.rs`, `placements.rs` | three reasons why a "holds" may say less than it seems to |
-//! | `known.rs` | how far the search for an undecided goal has come |
-//! | `combined.rs` | the verdicts on an application, each of which rests on many checks |
+//! | `empty.rs` | why a "holds" is vacuously true |
+//! | `clients.rs` | why the scenario's clients may be too few or too simple to violate a property |
+//! | `placements.rs` | which assignments of the keys to nodes a "holds" covers |
+//! | `known.rs` | how far the search for an undecided property or outcome has come |
+//! | `combined.rs` | the verdicts on a user's client code (`Application`), from many checks |
 //! | `caption.rs` | the lines above a run in the Explorer and in the web page |
 
 pub(crate) mod caption;

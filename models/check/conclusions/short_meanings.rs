@@ -1,14 +1,17 @@
-//! Describes each property in a few words, for the first lines of an answer. [`Property::meaning`]
+//! Describes each property in a few words, for the first lines of a report. [`Property::meaning`]
 //! has the exact definitions.
 
+use crate::cluster_model::numbers::counted;
 use crate::scenario::{Property, Scenario};
 
 /// Returns two clauses: what it means that `property` holds, and what it means that it is refuted.
 pub(crate) fn short_meaning(property: Property, scenario: &Scenario) -> [String; 2] {
     use Property as P;
+    // `scenario.f` is the number of nodes whose failure the cluster should tolerate. If the nodes
+    // have zones, it counts whole zones.
     let unit = if scenario.placement.zones.is_empty() { "node" } else { "zone" };
-    let f = crate::cluster_model::numbers::counted(scenario.f.into(), unit);
-    let both: [&str; 2] = match property {
+    let tolerated = counted(scenario.f.into(), unit);
+    let clauses: [&str; 2] = match property {
         P::NoLostWrite => ["no acknowledged write is lost", "an acknowledged write is lost"],
         P::UniqueDots => ["no two writes share an id", "two writes share an id"],
         P::NoFalseConcurrency => {
@@ -29,8 +32,8 @@ pub(crate) fn short_meaning(property: Property, scenario: &Scenario) -> [String;
             ["the replicas act like a single copy", "no single copy could give these answers"]
         }
         P::DurableF => [
-            &format!("acknowledged writes survive the further loss of {f}"),
-            &format!("a write would not survive the further loss of {f}"),
+            &format!("acknowledged writes survive the further loss of {tolerated}"),
+            &format!("a write would not survive the further loss of {tolerated}"),
         ],
         P::NoResurrection => {
             ["a deleted or replaced value never comes back", "an old value comes back"]
@@ -39,12 +42,14 @@ pub(crate) fn short_meaning(property: Property, scenario: &Scenario) -> [String;
             "the replicas become equal once faults and clients stop",
             "the replicas can stay different for ever",
         ],
-        P::AvailableWrites => {
-            [&format!("a put can succeed with {f} down"), &format!("{f} down can block puts")]
-        }
-        P::AvailableReads => {
-            [&format!("a get can succeed with {f} down"), &format!("{f} down can block gets")]
-        }
+        P::AvailableWrites => [
+            &format!("a put can succeed with {tolerated} down"),
+            &format!("{tolerated} down can block puts"),
+        ],
+        P::AvailableReads => [
+            &format!("a get can succeed with {tolerated} down"),
+            &format!("{tolerated} down can block gets"),
+        ],
         P::NoFalseFailure => {
             ["a request fails only after a fault", "a request fails without a new fault"]
         }
@@ -64,5 +69,5 @@ pub(crate) fn short_meaning(property: Property, scenario: &Scenario) -> [String;
             ["a removed item stays out of the merged cart", "a removed item returns"]
         }
     };
-    both.map(String::from)
+    clauses.map(String::from)
 }
