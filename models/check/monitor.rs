@@ -1,5 +1,10 @@
-//! Follows a given run step by step, and says after each step whether one goal is met. The Explorer
-//! and the web page use this to mark the states of a run.
+//! Follows a given run (a sequence of steps), and says after each step whether one goal is met: a
+//! property is violated, an outcome has happened, or a mechanism is used. The Explorer and the web
+//! page use this to highlight the states of a run.
+//!
+//! `Monitor` follows one goal. `outcomes_of` and `broken_in` use it to evaluate all outcomes or all
+//! properties of a saved run. `UserProperties` holds the properties that a user has written in
+//! Rust.
 
 use super::planning::goal::Goal;
 use crate::cluster_model::internal::model_like;
@@ -14,9 +19,11 @@ use crate::{actor_model::ActorCluster, actor_state::ActorState, properties::User
 /// model, because each kind of goal needs other facts recorded.
 #[derive(Clone)]
 pub(crate) enum Monitor {
-    /// For a built-in property or an outcome, which the cluster model evaluates itself.
+    /// For a built-in property or an outcome, which the cluster model evaluates itself. The goal is
+    /// met if the state lists the property `flag` as violated.
     Flag { model: ClusterModel, state: State, flag: Property },
-    /// For an example of mechanisms, which is met by a step that uses them.
+    /// For the goal of using some protocol mechanisms, such as read repair. The goal is met if the
+    /// last step has used all of `wanted`. Both sets have one bit for each mechanism.
     Mechanisms { model: ClusterModel, state: State, wanted: Marks, of_last_step: Marks },
     /// For a property that a user has written, which reads the state of the actors.
     #[cfg(feature = "stateright")]
@@ -40,29 +47,36 @@ pub(crate) fn asking_all(model: &ClusterModel, scenario: &Scenario) -> Option<Cl
     model_like(model, &model.scenario().clone().asking_as(scenario)).ok()
 }
 
-/// The lines of `[outcomes]` that are true at the end of `run`.
+/// Returns the lines of the scenario's `[outcomes]` that are true at the end of `run`.
 pub fn outcomes_of(run: &Trace) -> Vec<&'static OutcomeClaim> {
-    let lines = run.model.scenario().outcomes().iter().enumerate();
-    let met =
-        lines.filter(|(line, _)| is_met(Goal::Outcome(Sought::Line(*line)), run, run.steps.len()));
-    met.map(|(_, claim)| claim).collect()
+    let mut true_lines = Vec::new();
+    for (index, line) in run.model.scenario().outcomes().iter().enumerate() {
+        if is_met_after(Goal::Outcome(Sought::Line(index)), run, run.steps.len()) {
+            true_lines.push(line);
+        }
+    }
+    true_lines
 }
 
-/// The scenario's properties that are false after `step` steps of `run`.
-pub fn broken_in(run: &Trace, step: usize) -> Vec<Property> {
-    let listed = run.model.scenario().expect.iter().map(|it| it.0);
-    listed.filter(|it| is_met(Goal::Violation(*it), run, step)).collect()
+/// Returns the scenario's properties that are false after the first `step_count` steps of `run`.
+/// Convergence and availability are never listed, because one state cannot show their violation.
+pub fn broken_in(run: &Trace, step_count: usize) -> Vec<Property> {
+    let properties = run.model.scenario().expect.iter().map(|(property, _)| *property);
+    properties
+        .filter(|property| is_met_after(Goal::Violation(*property), run, step_count))
+        .collect()
 }
 
-/// Whether `goal` is met after the first `step` steps of `run`.
-fn is_met(goal: Goal, run: &Trace, step: usize) -> bool {
-    let model = asking_all(&run.model, run.model.scenario());
-    let Some(mut monitor) =
-        model.and_then(|it| Monitor::new(goal, &it, &UserProperties::default()))
-    else {
+/// Whether `goal` is met after the first `step_count` steps of `run`, which include the steps of
+/// the scenario's setup. The result is false if no monitor can evaluate the goal.
+fn is_met_after(goal: Goal, run: &Trace, step_count: usize) -> bool {
+    let Some(model) = asking_all(&run.model, run.model.scenario()) else { return false };
+    let Some(mut monitor) = Monitor::new(goal, &model, &UserProperties::default()) else {
         return false;
     };
-    for step in &run.steps[run.model.setup().len()..step] {
+    // The monitor starts in the state after the setup, so skip the steps of the setup.
+    let setup_steps = run.model.setup().len();
+    for step in &run.steps[setup_steps..step_count] {
         monitor.step(&step.action);
     }
     monitor.is_met()
@@ -77,26 +91,36 @@ impl Monitor {
         model: &ClusterModel,
         user_goals: &UserProperties,
     ) -> Option<Monitor> {
+        // Convergence and availability depend on the states that follow.
+        if goal.class() != Class::Safety {
+            return None;
+        }
+        // For a built-in property or an outcome, choose the model that evaluates it. The arms of
+        // all other goals return at once.
         let model = match goal {
-            _ if goal.class() != Class::Safety => return None,
+            // A lemma (a property that only serves to rule out an outcome) is not shown to the
+            // user. Liveness cannot be seen in one state.
             Goal::Lemma(_) | Goal::User { is_liveness: true, .. } => return None,
+            // `linearizable` and outcomes need a model that records the clients' operations.
             Goal::Violation(Property::Linearizable) => model.clone().with_history(),
             Goal::Violation(_) => model.clone(),
-            Goal::Outcome(sought) => {
-                model_like(model, &model.scenario().clone().seeking(sought)).ok()?.with_history()
+            Goal::Outcome(outcome) => {
+                let seeking_outcome = model.scenario().clone().seeking(outcome);
+                model_like(model, &seeking_outcome).ok()?.with_history()
             }
             Goal::Example(wanted) => {
-                let (state, of_last_step) = (model.initial(), Marks::default());
                 return Some(Monitor::Mechanisms {
+                    state: model.initial(),
                     model: model.clone(),
-                    state,
                     wanted,
-                    of_last_step,
+                    of_last_step: Marks::default(),
                 });
             }
             #[cfg(feature = "stateright")]
             Goal::User { name, .. } => {
-                let property = user_goals.0.iter().find(|it| it.name == name)?.clone();
+                let property = user_goals.0.iter().find(|property| property.name == name)?.clone();
+                // Pruning removes messages that can have no effect. A property that reads the
+                // messages must still see them.
                 let model = if property.reads_messages() {
                     model.clone().without_pruning()
                 } else {
@@ -111,6 +135,7 @@ impl Monitor {
         Some(Monitor::Flag { state: model.initial(), model, flag: goal.flag() })
     }
 
+    /// Returns the model in which the monitor follows the run.
     pub(crate) fn model(&self) -> &ClusterModel {
         match self {
             Monitor::Flag { model, .. } | Monitor::Mechanisms { model, .. } => model,
@@ -119,28 +144,35 @@ impl Monitor {
         }
     }
 
+    /// Advances the monitor's state by one step of the run.
     pub(crate) fn step(&mut self, action: &Action) {
         match self {
             Monitor::Flag { model, state, .. } => *state = ClusterModel::step(model, state, action),
             Monitor::Mechanisms { model, state, of_last_step, .. } => {
+                // Forget the mechanisms of earlier steps. `Space::step` adds those of this step.
                 *of_last_step = Marks::default();
                 *state = Space::step(model, state, action, of_last_step);
             }
             #[cfg(feature = "stateright")]
             Monitor::User { actors, state, .. } => {
-                *state = actors.step(state, action, &mut Marks::default())
+                let mut ignored_mechanisms = Marks::default();
+                *state = actors.step(state, action, &mut ignored_mechanisms);
             }
         }
     }
 
-    /// Whether the property is false now, or the outcome or the mechanism is reached.
+    /// Whether the present state meets the goal: the property is violated, the outcome or the
+    /// user's wanted condition is true, or the last step has used the wanted mechanisms.
     pub(crate) fn is_met(&self) -> bool {
         match self {
             Monitor::Flag { state, flag, .. } => state.violated.has(*flag),
             Monitor::Mechanisms { wanted, of_last_step, .. } => of_last_step.include(*wanted),
             #[cfg(feature = "stateright")]
             Monitor::User { actors, state, property } => {
-                property.is_true(&actors.cluster, state) == property.is_goal
+                let is_true = property.is_true(&actors.cluster, state);
+                // The check seeks a state in which a wanted condition (`is_goal`) is true, or in
+                // which an invariant is false.
+                if property.is_goal { is_true } else { !is_true }
             }
         }
     }

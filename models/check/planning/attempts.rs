@@ -1,5 +1,8 @@
-//! Summarises the records of one task: which searches have finished, and which budgets were too
-//! small. An *attempt* is one run of a search with one budget.
+//! Summarises the records of one task (a set of goals in one placement of the keys): which searches
+//! have finished, which budgets of states were too small, and what the searches have covered.
+//!
+//! An *attempt* is one execution of a search with one budget of states. Each attempt leaves one
+//! record.
 
 use super::budgets::UNLIMITED;
 use super::goal::Goal;
@@ -11,17 +14,18 @@ use crate::search::{Marks, Space};
 use std::collections::BTreeMap;
 
 impl Task {
-    /// Returns a plan to run `search` for `goal` with `budget`. Returns `None` if the search has
-    /// already finished, or has already run out of a budget that was as large.
+    /// Returns a plan to execute `search` for `goal`, with a `budget` of states. Returns `None` if
+    /// the search has already finished, or if an earlier attempt has used up at least this budget.
     pub(crate) fn untried(&self, search: Search, goal: Goal, budget: u64) -> Option<Plan> {
         if self.has_finished(search, goal) || self.spent(search, goal) >= budget {
             return None;
         }
+        // The last two fields are placeholders. The schedule sets them when it accepts the plan.
         Some(Plan { search, budget, is_gap_search: false, row: "" })
     }
 
-    /// Returns the search of the coarse abstraction for `goal`, or `None` if that abstraction
-    /// cannot decide the goal in this scenario.
+    /// Returns the search of the coarse abstraction (it follows one request at a time) for `goal`.
+    /// Returns `None` if that abstraction cannot decide the goal in this scenario.
     pub(crate) fn coarse_form(&self, goal: Goal) -> Option<Search> {
         let (Goal::Violation(property) | Goal::Lemma(property)) = goal else { return None };
         coarse_form(&self.model, property).map(Search::Coarse)
@@ -29,27 +33,34 @@ impl Task {
 
     /// Returns the record of an attempt of `search` that has visited all its states.
     pub(crate) fn complete(&self, search: Search) -> Option<&Record> {
-        self.records.iter().find(|it| it.plan.search == search && it.end == End::Complete)
+        self.records
+            .iter()
+            .find(|record| record.plan.search == search && record.end == End::Complete)
     }
 
-    /// Returns the bounded search with the fewest delays that has not finished for `goal`. `search`
-    /// selects the kind of bounded search, and `most` is the highest bound.
+    /// Returns the bounded search with the fewest delays that has not finished for `goal`.
+    /// `with_bound` builds the search for a number of delays, and is `Search::Delays` or
+    /// `Search::Heartbeats`. Returns `None` if all bounds up to `max_delays` have finished.
     pub(crate) fn next_bound(
         &self,
-        search: fn(u8) -> Search,
+        with_bound: fn(u8) -> Search,
         goal: Goal,
-        most: u8,
+        max_delays: u8,
     ) -> Option<Search> {
-        (0..=most).map(search).find(|it| !self.has_finished(*it, goal))
+        (0..=max_delays).map(with_bound).find(|search| !self.has_finished(*search, goal))
     }
 
-    /// Returns the records of `search` that were asked for `goal`, the oldest first.
+    /// Returns the record of each attempt of `search` that has looked for `goal`, the oldest first.
     pub(crate) fn attempts(&self, search: Search, goal: Goal) -> impl Iterator<Item = &Record> {
-        self.records.iter().filter(move |it| it.plan.search == search && it.asked.contains(&goal))
+        self.records
+            .iter()
+            .filter(move |record| record.plan.search == search && record.asked.contains(&goal))
     }
 
+    /// Whether `search` has finished for `goal`, so that a larger budget of states would show
+    /// nothing more.
     pub(crate) fn has_finished(&self, search: Search, goal: Goal) -> bool {
-        self.attempts(search, goal).any(|it| it.has_finished(goal))
+        self.attempts(search, goal).any(|record| record.has_finished(goal))
     }
 
     /// Returns the most states that any attempt of `search` for `goal` has visited.
@@ -57,54 +68,85 @@ impl Task {
         self.attempts(search, goal).map(Record::states).max().unwrap_or(0)
     }
 
-    /// Returns the largest budget that was too small for `search`, or 0 if there is none. If one of
-    /// the user's limits has stopped the search, the result is `UNLIMITED`, so that it is not tried
-    /// again.
+    /// Returns the largest budget of states that was too small for `search`, or 0 if there is none.
+    /// If one of the user's limits has stopped the search, the result is `UNLIMITED`, so that the
+    /// search is not tried again.
     pub(crate) fn spent(&self, search: Search, goal: Goal) -> u64 {
-        let mut most = 0;
+        let mut largest = 0;
         for record in self.attempts(search, goal) {
-            let sheds_probes = goal.class() != Class::Availability || !record.runs.is_empty();
-            most = most.max(match record.end {
-                _ if record.has_finished(goal) || record.end == End::MovesToDisk => 0,
-                // Probes, the steps that test availability, have used up this budget. The next
-                // attempt may run without them, so only the states count as spent.
-                _ if record.probes > record.states() && sheds_probes => record.states(),
-                End::Budget => record.plan.budget.max(record.states()),
-                _ => UNLIMITED,
-            });
+            // Probes are the steps of the extra requests that test availability, and they count
+            // towards the budget like states. The next attempt may need no probes if `goal` is not
+            // about availability, or if this attempt has already found a run for some goal.
+            let was_mostly_probes = record.probes > record.states();
+            let may_drop_probes = goal.class() != Class::Availability || !record.runs.is_empty();
+            let too_small = if record.has_finished(goal) || record.end == End::MovesToDisk {
+                // The budget was not the reason why this attempt ended.
+                0
+            } else if was_mostly_probes && may_drop_probes {
+                // Without the probes, the same budget may be enough. So count only the states.
+                record.states()
+            } else if record.end == End::Budget {
+                record.plan.budget.max(record.states())
+            } else {
+                // One of the user's limits has stopped this attempt.
+                UNLIMITED
+            };
+            largest = largest.max(too_small);
         }
-        most
+        largest
     }
 
+    /// Returns the searches that have *cleared* `goal`: each has examined all its runs for that
+    /// goal.
     pub(super) fn searches_that_cleared(&self, goal: Goal) -> impl Iterator<Item = Search> {
-        self.records.iter().filter(move |it| it.cleared.contains(&goal)).map(|it| it.plan.search)
+        let records = self.records.iter().filter(move |record| record.cleared.contains(&goal));
+        records.map(|record| record.plan.search)
     }
 
-    /// Whether a search has cleared `goal` in all runs with missed heartbeats too. Only the coarse
-    /// abstraction includes those runs.
+    /// Whether a search has examined all runs for `goal`, including all in which nodes miss
+    /// heartbeats. Only the coarse abstraction, which follows one request at a time, does that.
     pub(crate) fn covers_heartbeats(&self, goal: Goal) -> bool {
-        self.searches_that_cleared(goal).any(|it| matches!(it, Search::Coarse(_)))
+        self.searches_that_cleared(goal).any(|search| matches!(search, Search::Coarse(_)))
     }
 
-    /// Returns the highest bound on delays with which this `kind` of search has cleared `goal`.
-    pub(crate) fn bound(&self, kind: fn(u8) -> Search, goal: Goal) -> Option<u8> {
-        self.searches_that_cleared(goal)
-            .filter_map(|it| it.delays().filter(|delays| kind(*delays) == it))
-            .max()
+    /// Returns the highest bound on delays within which a search has examined all runs for `goal`.
+    /// `with_bound` selects the kind of search, and is `Search::Delays` or `Search::Heartbeats`.
+    pub(crate) fn bound(&self, with_bound: fn(u8) -> Search, goal: Goal) -> Option<u8> {
+        let mut bounds = Vec::new();
+        for search in self.searches_that_cleared(goal) {
+            let Some(delays) = search.delays() else { continue };
+            let is_selected_kind = search == with_bound(delays);
+            if is_selected_kind {
+                bounds.push(delays);
+            }
+        }
+        bounds.into_iter().max()
     }
 
-    /// Returns the records that count towards the limit on states: the largest attempt of each
-    /// search, except for gap searches. A later attempt visits the same states again, so the
-    /// smaller ones are left out.
+    /// Returns the records that count towards the user's limit on states: the largest attempt of
+    /// each search. A larger attempt visits the same states again, so the smaller ones are left
+    /// out.
+    ///
+    /// The gap searches do not count. They add behaviour that the scenario leaves out: missed
+    /// heartbeats, and a restarted node's check of its disk.
     pub(crate) fn counted(&self) -> impl Iterator<Item = &Record> {
-        let mut all = Vec::from_iter(self.records.iter().filter(|it| !it.plan.is_gap_search));
-        all.sort_by_key(|it| (it.states(), it.counts.progress.generated));
-        BTreeMap::from_iter(all.into_iter().map(|it| (it.plan.search, it))).into_values().rev()
+        let mut records =
+            Vec::from_iter(self.records.iter().filter(|record| !record.plan.is_gap_search));
+        // Insert the records from small to large, so that the largest of each search stays in the
+        // map.
+        records.sort_by_key(|record| (record.states(), record.counts.progress.generated));
+        let mut largest_by_search = BTreeMap::new();
+        for record in records {
+            largest_by_search.insert(record.plan.search, record);
+        }
+        // Reverse the order of the enum `Search`, so that the search of the full model comes last.
+        largest_by_search.into_values().rev()
     }
 
-    /// Returns the coverage flags of all searches: the protocol mechanisms that some step has used.
+    /// Returns the union of the coverage bits of all searches. A protocol mechanism's bit is set if
+    /// some step has used that mechanism.
     pub(crate) fn marks(&self) -> Marks {
-        self.records.iter().fold(Marks::default(), |all, it| all.with(it.counts.marks))
+        self.records.iter().fold(Marks::default(), |union, record| union.with(record.counts.marks))
     }
 
     /// Whether the searches have seen each mechanism that the scenario lists in `reaches`.

@@ -1,9 +1,13 @@
-//! Plans the *gap searches*, which must end before a property holds.
+//! Plans the *gap searches*, which add behaviour of real nodes that the scenario leaves out. They
+//! must end before a property holds.
 //!
-//! After a crash or a partition, a real node suspects a peer whose heartbeats stay away. The full
-//! model leaves that out, because it would have about eight times the states. So once a goal is
-//! cleared in the scenario as it is written, these smaller searches add missed heartbeats, and the
-//! check of the disk at a restart. A run that they find refutes the property.
+//! After a crash or a partition, a real node suspects a peer whose heartbeats do not arrive. The
+//! full model leaves that out, because it would have about eight times the states. So once the
+//! scenario as it is written has shown no violation, these smaller searches add missed heartbeats,
+//! and a restarted node's check of its disk. A violation that they find refutes the property.
+//!
+//! `heartbeats` plans the searches with a bound on delays, and `samples` those beyond that bound.
+//! The methods of `Task` tell whether a verdict still has to wait for one of them.
 
 use super::budgets::{FIRST_BUDGET, SAMPLE_SHARE, estimate};
 use super::goal::Goal;
@@ -13,17 +17,18 @@ use crate::check::Gap;
 use crate::cluster_model::Class;
 use crate::scenario::MAX_BUDGET;
 
-/// The budget of a sample if the cluster has more than N nodes. A request can then turn to a
-/// fallback, and the stale reads that follow take many steps.
+/// The budget of states for a search that `samples` plans, if the cluster has more nodes than a key
+/// has replicas (N). A request can then turn to a fallback node, and the stale reads that follow
+/// take many steps.
 const FALLBACK_STATES: u64 = 20_000;
-/// The bound on delays that is required if a request can reach a fallback. A get that reads one
-/// fallback and one slow owner needs two delays.
+/// If a request can reach a fallback node, a "holds" requires the search with missed heartbeats up
+/// to this many delays. A get that reads one fallback and one slow owner needs two delays.
 const FALLBACK_DELAYS: u8 = 2;
-/// Beyond the required bound, the search with one more delay still runs if it probably fits this
-/// many states.
+/// A search with more delays than a "holds" requires is still tried if it probably fits this many
+/// states.
 const CHEAP_STATES: u64 = 20_000;
-/// The budget if the coarse abstraction has already covered missed heartbeats. The search then only
-/// adds the check of the disk.
+/// The budget of states if the coarse abstraction (it follows one request at a time) has already
+/// covered missed heartbeats. The search then only adds a restarted node's check of its disk.
 const DISK_CHECK_STATES: u64 = 5_000;
 
 /// Returns the next bounded search with missed heartbeats, or `None` if no further one is required
@@ -33,10 +38,15 @@ pub(crate) fn heartbeats(task: &Task, goal: Goal) -> Option<Plan> {
         return None;
     }
     let scenario = task.model.scenario();
-    let usual = if scenario.asks_sloppily() && has_spares(task) { FALLBACK_DELAYS } else { 1 };
+    let may_reach_fallback = scenario.asks_sloppily() && has_fallback_nodes(task);
+    // A "holds" requires the scenario's own bound on delays, or `usual` if the scenario has none.
+    let usual = if may_reach_fallback { FALLBACK_DELAYS } else { 1 };
+    let required_delays = scenario.delays().unwrap_or(usual);
+    // Without a bound in the scenario, the searches go on beyond `usual` while they are cheap.
+    // `MAX_BUDGET` is the highest bound on delays that a scenario could set.
     let search =
         task.next_bound(Search::Heartbeats, goal, scenario.delays().unwrap_or(MAX_BUDGET))?;
-    let is_required = search.delays() <= scenario.delays().or(Some(usual));
+    let is_required = search.delays() <= Some(required_delays);
     let budget = if task.covers_heartbeats(goal) {
         DISK_CHECK_STATES
     } else if is_required {
@@ -44,68 +54,92 @@ pub(crate) fn heartbeats(task: &Task, goal: Goal) -> Option<Plan> {
     } else {
         CHEAP_STATES.min(task.gap_search_states)
     };
-    if estimate(search, |smaller| task.states(smaller, goal)) > budget {
+    let expected_states = estimate(search, |smaller| task.states(smaller, goal));
+    if expected_states > budget {
         return None;
     }
     task.untried(search, goal, budget)
 }
 
-/// Returns the next search for a counterexample with more delays than the bound allows. That is
-/// first `Search::Selected`. If that exceeds its budget, random walks through the same runs follow.
+/// Returns the next search that samples runs with missed heartbeats and any number of delays. The
+/// first is `Search::Selected`, in which requests between nodes may be late but responses arrive at
+/// once. If that search exceeds its budget of states, random walks through the same runs follow.
 pub(crate) fn samples(task: &Task, goal: Goal) -> Option<Plan> {
     if !task.needs_heartbeats(goal) || task.covers_heartbeats(goal) {
         return None;
     }
+    // These searches find only violations that the model sees in a single state. And once
+    // `Selected` has finished, random walks through its runs cannot find anything new.
     if !goal.is_flagged_safety() || task.has_finished(Search::Selected, goal) {
         return None;
     }
-    let budget = if has_spares(task) { FALLBACK_STATES } else { FIRST_BUDGET / SAMPLE_SHARE };
-    let budget = budget.min(task.gap_search_states);
-    task.untried(Search::Selected, goal, budget).or(task.untried(Search::Walks, goal, budget))
+    let wanted_states =
+        if has_fallback_nodes(task) { FALLBACK_STATES } else { FIRST_BUDGET / SAMPLE_SHARE };
+    let budget = wanted_states.min(task.gap_search_states);
+    let selected = task.untried(Search::Selected, goal, budget);
+    let walks = task.untried(Search::Walks, goal, budget);
+    selected.or(walks)
 }
 
-/// Whether `plan` finds no run that a check would miss if it skipped `plan`, and ran only the
-/// required gap searches. That is true if `plan` has no missed heartbeats, or if a gap search has
-/// at least its budget.
+/// Whether the searches that a "holds" requires include `plan`, so that skipping `plan` would miss
+/// no violation. That is true if `plan` adds no missed heartbeats, or if `goal` needs none. It is
+/// also true if the next gap search (a required search with missed heartbeats) of the same kind has
+/// at least the budget of states of `plan`.
 pub(crate) fn includes(task: &Task, goal: Goal, plan: Plan) -> bool {
-    let extra = if plan.search.delays().is_some() { heartbeats } else { samples };
-    let is_wider = plan.search.adds_heartbeats() && task.needs_heartbeats(goal);
-    !is_wider || extra(task, goal).is_some_and(|extra| plan.budget <= extra.budget)
+    let goes_beyond_scenario = plan.search.adds_heartbeats() && task.needs_heartbeats(goal);
+    if !goes_beyond_scenario {
+        return true;
+    }
+    let has_bound_on_delays = plan.search.delays().is_some();
+    let next_gap_search =
+        if has_bound_on_delays { heartbeats(task, goal) } else { samples(task, goal) };
+    next_gap_search.is_some_and(|gap_search| plan.budget <= gap_search.budget)
 }
 
 /// Whether the cluster has nodes that do not own a given key, and can be its fallbacks.
-fn has_spares(task: &Task) -> bool {
+fn has_fallback_nodes(task: &Task) -> bool {
     let cluster = &task.model.scenario().cluster;
     cluster.nodes > cluster.n
 }
 
 impl Task {
-    /// Whether a "holds" for `goal` needs gap searches. It does if the scenario has a fault after
-    /// which real nodes miss heartbeats.
+    /// Whether a "holds" for `goal` needs gap searches, which add missed heartbeats and a restarted
+    /// node's check of its disk. In general it does if the scenario has a crash or a partition,
+    /// after which real nodes miss heartbeats.
     pub(crate) fn needs_heartbeats(&self, goal: Goal) -> bool {
-        // If the coarse form has covered missed heartbeats, a gap search is needed only for the
-        // check of the disk. That one runs in the first placement alone.
-        let checks_disks =
+        // The coarse abstraction (it follows one request at a time) may already have covered missed
+        // heartbeats. A further search is then needed only to add a restarted node's check of its
+        // disk, and only in the first placement of the keys.
+        let needs_disk_check =
             Gap::DiskCheck.applies(self.model.scenario()) && !self.is_later_placement;
-        if self.covers_heartbeats(goal) && !checks_disks {
+        if self.covers_heartbeats(goal) && !needs_disk_check {
             return false;
         }
         // An example of a mechanism must be a run of the scenario as it is written. Availability is
         // too slow to test with missed heartbeats.
-        !matches!(goal, Goal::Example(_))
-            && goal.class() != Class::Availability
-            && Gap::Heartbeats.applies(self.model.scenario())
+        if matches!(goal, Goal::Example(_)) || goal.class() == Class::Availability {
+            return false;
+        }
+        Gap::Heartbeats.applies(self.model.scenario())
     }
 
-    /// Whether one of the user's limits has stopped a gap search for `goal`. The goal then stays
-    /// inconclusive, because no other search has those runs.
+    /// Whether `goal` needs searches with missed heartbeats, and one of the user's limits has
+    /// stopped such a search. The goal then stays inconclusive, because no other search visits the
+    /// runs of the stopped one.
     pub(crate) fn is_cut_short(&self, goal: Goal) -> bool {
-        let wider = self.records.iter().filter(|it| it.plan.search.adds_heartbeats());
-        let mut stopped = wider.filter(|it| it.limit().is_some() && it.asked.contains(&goal));
-        self.needs_heartbeats(goal) && stopped.any(|it| !it.has_finished(goal))
+        if !self.needs_heartbeats(goal) {
+            return false;
+        }
+        self.records.iter().any(|record| {
+            let is_relevant = record.plan.search.adds_heartbeats() && record.asked.contains(&goal);
+            let has_hit_limit = record.limit().is_some();
+            is_relevant && has_hit_limit && !record.has_finished(goal)
+        })
     }
 
-    /// Whether a gap search must still run or finish before `goal` can hold.
+    /// Whether a "holds" for `goal` must still wait for a gap search, which adds missed heartbeats
+    /// and a restarted node's check of its disk. Either a limit has stopped such a search, or
+    /// another one is due.
     pub(crate) fn lacks_gap_search(&self, goal: Goal) -> bool {
         self.is_cut_short(goal) || heartbeats(self, goal).is_some() || samples(self, goal).is_some()
     }

@@ -1,32 +1,36 @@
-//! The goals of a check, such as a property to refute or a mechanism to reach.
+//! The goals of a check, such as a property to refute or a mechanism to reach. The file also
+//! converts between a list of mechanisms and the search engine's coverage bits.
 
 use crate::cluster_model::Class;
 use crate::scenario::{Mechanism, Property, Scenario, Sought};
 use crate::search::Marks;
 
-/// Something for which the check seeks a run. The check either finds such a run, or shows that none
-/// exists, or stays inconclusive.
+/// Something for which the check seeks a run (a sequence of steps of the model). The check either
+/// finds such a run, or shows that none exists, or stays inconclusive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Goal {
     /// A state that violates this property.
     Violation(Property),
     /// A state in which the clients have got the answers of an outcome.
     Outcome(Sought),
-    /// A violation of a property that the user has not asked for. If there is none, some line of
-    /// `[outcomes]` can never happen.
+    /// A violation of a helper property (a *lemma*) that the user has not asked for. If no run
+    /// violates the property, it follows that some line of `[outcomes]` can never happen.
     Lemma(Property),
-    /// One run that uses all these mechanisms.
+    /// One run that uses all these protocol mechanisms. The set has one bit for each mechanism.
     Example(Marks),
-    /// A state that violates a user's invariant, or that meets a user's wanted condition. For liveness, a
-    /// fair run that never meets the condition.
+    /// A goal of the property `name`, which a user has written in Rust. It is a state that violates
+    /// an invariant, or with `is_wanted` a state that meets a wanted condition. With `is_liveness`,
+    /// it is a fair run that never meets the condition.
     #[cfg_attr(not(feature = "stateright"), allow(dead_code))]
     User { name: &'static str, is_wanted: bool, is_liveness: bool },
 }
 
 impl Goal {
-    /// Returns the property that the model marks as violated in a state that meets this goal. The
-    /// released types of the model have no such flag for an outcome, so it borrows that of
-    /// `linearizable` (see [`Scenario::seeking`]).
+    /// Returns the goal's *flag*: the property that the model notes as violated in a state that
+    /// meets this goal. The public enum `Property` has no variant for an outcome, so an outcome
+    /// borrows `linearizable` (see [`Scenario::seeking`]).
+    ///
+    /// Panics for a user's property and for an example, which the cluster model does not evaluate.
     pub(crate) fn flag(self) -> Property {
         match self {
             Goal::Violation(property) | Goal::Lemma(property) => property,
@@ -38,7 +42,12 @@ impl Goal {
     /// Whether the goal is about safety, convergence or availability. These need different
     /// searches.
     pub(crate) fn class(self) -> Class {
-        if let Goal::Violation(property) = self { Class::of(property) } else { Class::Safety }
+        match self {
+            Goal::Violation(property) => Class::of(property),
+            Goal::Outcome(_) | Goal::Lemma(_) | Goal::Example(_) | Goal::User { .. } => {
+                Class::Safety
+            }
+        }
     }
 
     /// Whether the cluster model itself evaluates this goal, so that [`Goal::flag`] may be called.
@@ -46,29 +55,38 @@ impl Goal {
         matches!(self, Goal::Violation(_) | Goal::Outcome(_) | Goal::Lemma(_))
     }
 
-    /// Whether one state is enough to see that this goal is met, by the model's flag. Convergence
-    /// and availability also need a look at the states that follow.
+    /// Whether the cluster model itself evaluates this goal, and one state is enough to see that
+    /// the goal is met. Convergence and availability also need a look at the states that follow.
     pub(crate) fn is_flagged_safety(self) -> bool {
         self.has_flag() && self.class() == Class::Safety
     }
 
+    /// Returns the goal's name in reports. An example is named after its first mechanism.
     pub(crate) fn name(self, scenario: &Scenario) -> &'static str {
         match self {
             Goal::Violation(property) | Goal::Lemma(property) => property.name(),
             Goal::Outcome(Sought::Line(index)) => &scenario.outcomes()[index].name,
+            // The goal is any outcome that `[outcomes]` does not list.
             Goal::Outcome(_) => "another outcome",
-            Goal::Example(marks) => mechanisms(marks).first().map_or("a run", |it| it.name()),
+            Goal::Example(wanted) => {
+                mechanisms(wanted).first().map_or("a run", |mechanism| mechanism.name())
+            }
             Goal::User { name, .. } => name,
         }
     }
 }
 
-/// Converts mechanisms to the engine's coverage flags, which have one bit for each.
+/// Converts protocol mechanisms to the search engine's coverage bits. Each mechanism has one bit,
+/// whose index is its position in the enum `Mechanism`.
 pub(crate) fn marks(mechanisms: &[Mechanism]) -> Marks {
-    Marks(mechanisms.iter().fold(0, |all, it| all | 1 << *it as u32))
+    let mut bits = Marks::default();
+    for &mechanism in mechanisms {
+        bits.add(mechanism as u32);
+    }
+    bits
 }
 
-/// Converts the engine's coverage flags to mechanisms.
-pub(crate) fn mechanisms(marks: Marks) -> Vec<Mechanism> {
-    Mechanism::ALL.iter().copied().filter(|it| marks.has(*it as u32)).collect()
+/// Returns the protocol mechanisms whose coverage bit is set in `bits`.
+pub(crate) fn mechanisms(bits: Marks) -> Vec<Mechanism> {
+    Mechanism::ALL.iter().copied().filter(|&mechanism| bits.has(mechanism as u32)).collect()
 }
