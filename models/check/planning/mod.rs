@@ -3,11 +3,18 @@
 //!
 //! | file | job |
 //! |---|---|
-//! | `goal.rs`, `record.rs` | the goals that a search seeks, and the record of its results |
-//! | `budgets.rs`, `storage.rs` | how many states a search may visit, and where it keeps them |
-//! | `placed_models.rs`, `lemmas.rs`, `query.rs` | the input of the loop: a task for each goal group and placement |
-//! | `attempts.rs`, `gap_searches.rs`, `verdicts.rs` | which searches have finished, which are still required for a "holds", and the verdicts |
-//! | `row_input.rs`, `rows.rs`, `schedule.rs` | the condition under which each search is due, and their order |
+//! | `goal.rs` | what a search tries to find, such as a violation of a property |
+//! | `record.rs` | the kinds of search, and the results that each search leaves |
+//! | `budgets.rs` | how many states a search may visit |
+//! | `storage.rs` | where a search keeps its states |
+//! | `placed_models.rs` | one model for each placement of the keys on the ring |
+//! | `lemmas.rs` | the properties from which it follows that an outcome never happens |
+//! | `query.rs` | the input of a check: its options, and its goals in each placement |
+//! | `attempts.rs` | which searches have finished, and which had too small a budget of states |
+//! | `gap_searches.rs` | extra searches, with missed heartbeats, that a "holds" requires |
+//! | `verdicts.rs` | the verdicts that follow from the results of the searches |
+//! | `row_input.rs`, `rows.rs` | the condition under which each search is due |
+//! | `schedule.rs` | the order of the searches |
 
 pub(crate) mod attempts;
 pub(crate) mod budgets;

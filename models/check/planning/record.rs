@@ -1,5 +1,8 @@
-//! The kinds of search, and the [`Record`] that each search leaves. The schedule and the verdicts
-//! read nothing but these records.
+//! The kinds of search, the plan for one search, and the [`Record`] of its results. The choice of
+//! the next search and the verdicts depend on nothing but these records.
+//!
+//! In this file, a *run* is always a sequence of steps of a model. A *goal* is something that a
+//! search tries to find, such as a violation of a property.
 
 use super::goal::Goal;
 use crate::cluster_model::internal::RealPuts;
@@ -8,20 +11,23 @@ use crate::scenario::{FaultCounts, Property};
 use crate::search::{Exploration, Stopped};
 use std::time::Duration;
 
-/// A kind of search, which is defined by the set of runs that it visits. `docs/search.md` has the
-/// details.
+/// A kind of search, which is defined by the set of runs (sequences of steps) that it visits.
+/// `docs/search.md` has the details.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Search {
     /// All runs that the scenario allows.
     Full,
-    /// The abstraction that follows one request at a time. Its parameter says for which puts it
-    /// runs the real code.
+    /// The coarse abstraction, which follows one request at a time. The parameter says which puts
+    /// it follows message by message. It only guesses the results of the other puts.
     Coarse(RealPuts),
-    /// The abstraction that replaces background repair by merges at any time.
+    /// The usual abstraction, which replaces background repair by merges of replicas at any time.
     Abstraction,
-    /// The real runs that use the same contact nodes and faults as a [`Candidate`].
+    /// The real runs that use the same contact nodes and faults as a [`Candidate`] (an
+    /// abstraction's counterexample, which may be impossible). The parameters are its property and
+    /// its faults.
     Candidate(Property, Option<FaultCounts>),
-    /// Random walks through real runs that are like a [`Candidate`].
+    /// Random walks through real runs that resemble a [`Candidate`] (an abstraction's
+    /// counterexample, which may be impossible). The parameters are its property and its faults.
     CandidateWalks(Property, Option<FaultCounts>),
     /// All runs with at most this many delays. A delay is a late message, or background work out of
     /// turn.
@@ -34,7 +40,8 @@ pub(crate) enum Search {
     Selected,
     /// Random walks through the runs of `Selected`.
     Walks,
-    /// Walks in which the requests before the last put have ended without a fault.
+    /// Random walks that begin at the last put, after the earlier requests have ended without a
+    /// fault.
     LastPutWalks,
     /// The runs in which one message at a time is late. They can show a cycle that never converges.
     Livelocks,
@@ -44,18 +51,18 @@ pub(crate) enum Search {
     OtherRuns,
 }
 
-/// A search that the schedule asks for.
+/// A search that the schedule (`schedule.rs`) has chosen, with its budget of states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Plan {
     pub(crate) search: Search,
-    /// The most states and probes that the search may visit together. For random walks, it is the
-    /// number of steps.
+    /// The most states that the search may visit. The steps of its probes (extra requests that test
+    /// availability) count too. For random walks, this is the number of steps.
     pub(crate) budget: u64,
-    /// Whether the search adds runs beyond the scenario, to make a "holds" stronger. Such a search
-    /// does not count towards the user's limit on states. A limit that fits the model therefore
-    /// always gives a verdict.
+    /// Whether the search makes a "holds" stronger, by adding behaviour that the scenario leaves
+    /// out, such as missed heartbeats. Such a search does not count towards the user's limit on
+    /// states. A limit that fits the model therefore always gives a verdict.
     pub(crate) is_gap_search: bool,
-    /// The name of the row of the schedule that has asked for this search.
+    /// The name of the row in the table of `schedule.rs` that has asked for this search.
     pub(crate) row: &'static str,
 }
 
@@ -64,11 +71,13 @@ pub(crate) struct Plan {
 pub(crate) enum End {
     /// The search has visited all its states.
     Complete,
-    /// The search has stopped early, because it has a run or a candidate for each goal.
+    /// The search has stopped early, because it has found a run for each goal. If it searched an
+    /// abstraction, those runs may be impossible in the real model.
     AllFound,
-    /// The search has not run, because its abstraction does not apply to the scenario.
+    /// The search has not started, because its abstraction does not apply to the scenario.
     Refused,
-    /// The search has used up its budget. A later round may try it again.
+    /// The search has used up its budget of states. The check may repeat it later with a larger
+    /// budget.
     Budget,
     /// The memory is full, and the search starts again on disk.
     MovesToDisk,
@@ -76,31 +85,38 @@ pub(crate) enum End {
     Limit(Stopped),
 }
 
-/// A real run that meets a goal, for example by violating a property.
+/// A sequence of steps of the real model that meets a goal, for example by violating a property.
 pub(crate) struct Run {
     pub(crate) goal: Goal,
     pub(crate) model: ClusterModel,
     pub(crate) actions: Vec<Action>,
+    /// How many faults of each kind the actions use.
     pub(crate) faults: FaultCounts,
 }
 
 impl Run {
+    /// Creates a run from `actions`, and replays them on `model` to count their faults.
     pub(crate) fn new(goal: Goal, model: &ClusterModel, actions: Vec<Action>) -> Run {
-        let faults = actions.iter().fold(model.initial(), |at, it| model.step(&at, it)).spent;
-        Run { goal, model: model.clone(), actions, faults }
+        let mut state = model.initial();
+        for action in &actions {
+            state = model.step(&state, action);
+        }
+        Run { goal, model: model.clone(), actions, faults: state.spent }
     }
 }
 
-/// A counterexample of an abstraction. The real model may have no such run, so it only guides the
-/// search for one.
+/// A counterexample of an abstraction. It may be impossible in the real model, so it only guides
+/// the search for a real counterexample.
 pub(crate) struct Candidate {
     pub(crate) goal: Goal,
-    /// The main real action of each abstract step.
+    /// For each step of the abstraction, the main action of the real model that the step stands
+    /// for.
     pub(crate) outline: Vec<Action>,
     /// For each node, the puts that the node never gets in this candidate.
     pub(crate) withheld: Vec<Puts>,
-    /// The faults that the candidate uses. It is `None` for the coarse abstraction, which guesses
-    /// the results of some requests and so cannot tell which faults they need.
+    /// The faults that this counterexample uses. It is `None` for the coarse abstraction, which
+    /// follows one request at a time. That abstraction guesses the results of the other requests,
+    /// and so cannot tell which faults they need.
     pub(crate) faults: Option<FaultCounts>,
 }
 
@@ -117,16 +133,20 @@ pub(crate) struct Record {
     /// The number of steps of the extra requests with which the search has tested availability.
     pub(crate) probes: u64,
     pub(crate) time: Duration,
+    /// The real runs that the search has found for its goals, such as counterexamples.
     pub(crate) runs: Vec<Run>,
+    /// If the search was on an abstraction: its counterexamples, which may be impossible.
     pub(crate) candidates: Vec<Candidate>,
-    /// The goals that this search has examined in all its runs. It has found no run for them,
-    /// except those in `runs` and `candidates`.
+    /// The goals for which this search is complete: it has examined all its runs, and none meets
+    /// the goal, except those in `runs` and `candidates`.
     pub(crate) cleared: Vec<Goal>,
-    /// The reason why an abstraction has not decided all goals, such as a premise that is false.
+    /// The reason why an abstraction has not decided all goals. For example, the protocol code may
+    /// break an assumption on which the abstraction relies.
     pub(crate) doubt: Option<String>,
 }
 
 impl Search {
+    /// Returns the name of this kind of search, as the output shows it.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Search::Full => "full",
@@ -145,9 +165,13 @@ impl Search {
         }
     }
 
+    /// Returns the most delays (such as late messages) that a run of this search may have. Returns
+    /// `None` if the search is neither `Delays` nor `Heartbeats`.
     pub(crate) fn delays(self) -> Option<u8> {
-        let (Search::Delays(delays) | Search::Heartbeats(delays)) = self else { return None };
-        Some(delays)
+        match self {
+            Search::Delays(delays) | Search::Heartbeats(delays) => Some(delays),
+            _ => None,
+        }
     }
 
     pub(crate) fn is_abstract(self) -> bool {
@@ -161,16 +185,20 @@ impl Search {
     /// Whether the search includes missed heartbeats, which the scenario itself does not allow.
     pub(crate) fn adds_heartbeats(self) -> bool {
         use Search::{CandidateWalks, Heartbeats, LastPutWalks, Selected, Walks};
+        // `CandidateWalks(_, None)` follows a counterexample whose faults are unknown. That comes
+        // from the coarse abstraction (one request at a time), which includes missed heartbeats.
         matches!(self, CandidateWalks(_, None) | Heartbeats(_) | Selected | Walks | LastPutWalks)
     }
 }
 
 impl Record {
-    pub(crate) fn new(number: usize, plan: Plan, asked: Vec<Goal>) -> Record {
+    /// Creates the record of a search for `goals` that has not started. The search fills it in, and
+    /// `end` stays `Refused` only if the search does not apply to the scenario.
+    pub(crate) fn new(number: usize, plan: Plan, goals: Vec<Goal>) -> Record {
         Record {
             number,
             plan,
-            asked,
+            asked: goals,
             end: End::Refused,
             counts: Exploration::empty(),
             probes: 0,
@@ -182,18 +210,25 @@ impl Record {
         }
     }
 
+    /// Returns the number of distinct states that the search has visited.
     pub(crate) fn states(&self) -> u64 {
         self.counts.progress.unique
     }
 
+    /// Returns the user's limit that has stopped the search, if one has.
     pub(crate) fn limit(&self) -> Option<Stopped> {
         if let End::Limit(limit) = self.end { Some(limit) } else { None }
     }
 
-    /// Whether a larger budget would show nothing more about `goal`.
+    /// Whether repeating the search with a larger budget of states would show nothing more about
+    /// `goal`.
     pub(crate) fn has_finished(&self, goal: Goal) -> bool {
+        // Only a counterexample of the coarse abstraction (one request at a time) has no count of
+        // faults. After one such counterexample, that abstraction cannot rule out the goal.
+        let is_coarse_counterexample =
+            |candidate: &Candidate| candidate.goal == goal && candidate.faults.is_none();
         matches!(self.end, End::Complete | End::AllFound | End::Refused)
             || self.cleared.contains(&goal)
-            || self.candidates.iter().any(|one| one.goal == goal && one.faults.is_none())
+            || self.candidates.iter().any(is_coarse_counterexample)
     }
 }

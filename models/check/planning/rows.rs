@@ -1,8 +1,12 @@
-//! The rows of the schedule. Each function returns its search if that search is due, and otherwise
-//! `None`.
+//! The rows of the schedule, which is the table in `schedule.rs` that chooses the next search. Each
+//! function returns its search if that search is due, and otherwise `None`.
 //!
 //! The comment of each row says why the row exists, and which checks would suffer without it. No
 //! row calls another.
+//!
+//! A *run* is a sequence of steps of a model. A *delay* is a late message, or background work out
+//! of turn. A *budget* is the most states that a search may visit, or for random walks the most
+//! steps.
 
 use super::budgets::{
     BOUND_SHARE, FIRST_BUDGET, GROWTH, LARGE_BOUND_SHARE, QUICK_BUDGET, SAMPLE_SHARE, UNLIMITED,
@@ -18,20 +22,23 @@ use crate::cluster_model::internal::has_requests_before_last_put;
 use crate::guarantees::proved::theorems_for;
 use crate::scenario::MAX_BUDGET;
 
-/// The row `shortest` runs only if the known counterexample is at most this many steps longer than
-/// the depth that the first search has reached.
+/// The function `shortest` starts a search only if the known counterexample is at most this many
+/// steps longer than the depth that the search of the full model has reached.
 const SHORTEST_LEVELS: usize = 3;
-/// The placements share the budget of the row `first-walks`. Each gets at least this many steps,
-/// which is about ten runs.
+/// In `first_walks`, the placements of the keys share one budget of steps. Each placement gets at
+/// least this many steps, which is about ten random walks.
 const LEAST_STEPS: u64 = 500;
-/// The budget of the coarse form for each placement in the opening. It finds most of its
+/// The states for each placement of the keys that the coarse abstraction (it follows one request at
+/// a time) gets in the first, short round of a check. That abstraction finds most of its
 /// counterexamples within this many states.
 const COARSE_STATES: u64 = 4_000;
 /// The search `small-change` needs up to this many states on six nodes.
 const SMALL_CHANGE_STATES: u64 = 500_000;
-/// A bounded search of this many states takes longer than the coarse form of a change usually does.
+/// A search with a bound on delays counts as slow from this many states on. It then takes longer
+/// than the coarse abstraction (it follows one request at a time) usually does on a layout change.
 const SLOW_BOUND_STATES: u64 = 100_000;
-/// The largest budget of the search for a real run that confirms one candidate.
+/// The most states for an exhaustive search that tries to confirm an abstraction's counterexample
+/// with a real run.
 const CANDIDATE_STATES: u64 = 250_000;
 
 /// Searches the full model a few steps deeper, after another search has found a short
@@ -41,21 +48,30 @@ const CANDIDATE_STATES: u64 = 250_000;
 /// one may exist.
 pub(super) fn shortest(input: &RowInput<'_>) -> Option<Plan> {
     let RowInput { task, goal, .. } = *input;
-    let first = task.attempts(Search::Full, goal).last()?;
-    let run = task.records.iter().flat_map(|record| &record.runs).find(|run| run.goal == goal)?;
-    let is_near = run.actions.len() <= first.counts.progress.depth as usize + SHORTEST_LEVELS;
-    if !is_near || !goal.is_flagged_safety() || first.runs.iter().any(|run| run.goal == goal) {
+    let full_search = task.attempts(Search::Full, goal).last()?;
+    let mut known_runs = task.records.iter().flat_map(|record| &record.runs);
+    let counterexample = known_runs.find(|run| run.goal == goal)?;
+    let depth_reached = full_search.counts.progress.depth as usize;
+    let is_within_reach = counterexample.actions.len() <= depth_reached + SHORTEST_LEVELS;
+    // The row applies only to safety goals that the cluster model can see in a single state.
+    if !is_within_reach || !goal.is_flagged_safety() {
         return None;
     }
-    // Keep a known run that has no fault. A shortest run may use a fault only to save steps, for
-    // example by ending requests early. Its cause would then blame that fault.
-    if run.faults.is_none() && !task.model.scenario().faults.budgets.is_none() {
+    let is_already_shortest = full_search.runs.iter().any(|run| run.goal == goal);
+    if is_already_shortest {
+        return None;
+    }
+    // Keep a known counterexample that has no fault. A shortest one may use a fault only to save
+    // steps, for example by ending requests early. The explanation of the violation would then
+    // blame that fault.
+    let scenario_allows_faults = !task.model.scenario().faults.budgets.is_none();
+    if counterexample.faults.is_none() && scenario_allows_faults {
         return None;
     }
     input.plan(Search::Full, (FIRST_BUDGET * GROWTH).min(input.half_the_limit()))
 }
 
-/// Tries the full model with a small budget, before any other search.
+/// Tries the full model with a small budget of states, before any other search.
 ///
 /// Without this row, a small scenario would get its verdict from an abstraction, although all its
 /// runs can be searched in a moment.
@@ -68,206 +84,250 @@ pub(super) fn first(input: &RowInput<'_>) -> Option<Plan> {
         return None;
     }
     let mut tasks = input.query.tasks_for(input.goal);
-    let last = tasks.find_map(|task| task.attempts(Search::Full, input.goal).last());
-    let may_fit = last.is_some_and(|last| last.counts.progress.queue <= last.states() / 3);
-    let takes_all = may_fit || matches!(input.mode, Mode::Saved | Mode::Unreduced);
-    let most = if takes_all { UNLIMITED } else { input.half_the_limit() };
-    input.plan(Search::Full, input.query.first_states.min(most))
+    let earlier_attempt = tasks.find_map(|task| task.attempts(Search::Full, input.goal).last());
+    let seems_to_fit = earlier_attempt
+        .is_some_and(|attempt| attempt.counts.progress.queue <= attempt.states() / 3);
+    let may_use_whole_limit = seems_to_fit || matches!(input.mode, Mode::Saved | Mode::Unreduced);
+    let most_states = if may_use_whole_limit { UNLIMITED } else { input.half_the_limit() };
+    input.plan(Search::Full, input.query.first_states.min(most_states))
 }
 
-/// Searches the runs in which no message is late, in each placement.
+/// Searches the runs in which no message is late, in each placement of the keys.
 ///
 /// Without this row, a violation that needs only a fault or another placement would be found only
-/// after the abstractions. Its size is also the first estimate for all larger searches.
+/// after the abstractions. The size of this search is also the first estimate for all larger
+/// searches.
 pub(super) fn no_delay(input: &RowInput<'_>) -> Option<Plan> {
-    // Most of a limit on states is kept for the searches that can decide.
-    let share = input.half_the_limit() / BOUND_SHARE / input.placements();
-    if input.is_small() { None } else { input.plan(Delays(0), input.budget.min(share)) }
+    if input.is_small() {
+        return None;
+    }
+    // Most of the user's limit on states is kept for the searches that can show a "holds".
+    let share_of_limit = input.half_the_limit() / BOUND_SHARE / input.placements();
+    input.plan(Delays(0), input.budget.min(share_of_limit))
 }
 
-/// Takes a few random walks in each placement.
+/// Takes a few random walks in each placement of the keys. The row applies only to safety goals
+/// that the cluster model can see in a single state.
 ///
 /// Without this row, a violation that needs several late messages, such as a stale read of a
-/// fallback, would wait for a large bounded search.
+/// fallback, would wait for a large search with a bound on delays.
 pub(super) fn first_walks(input: &RowInput<'_>) -> Option<Plan> {
     if !input.goal.is_flagged_safety() || input.is_small() {
         return None;
     }
-    input.task.untried(
-        Search::Walks,
-        input.goal,
-        (input.budget / input.placements()).max(LEAST_STEPS),
-    )
+    let steps = (input.budget / input.placements()).max(LEAST_STEPS);
+    input.task.untried(Search::Walks, input.goal, steps)
 }
 
-/// Searches the smallest part of a large layout change: one delay, fixed contact nodes and no
-/// faults.
+/// Searches a small part of the runs of a layout change in a large cluster: those with one delay
+/// (such as a late message), fixed contact nodes and no faults.
 ///
-/// Without this row, a check of a change on five nodes could say nothing after a minute.
+/// Without this row, a check of a layout change on five nodes could have no result after a minute.
 pub(super) fn small_change(input: &RowInput<'_>) -> Option<Plan> {
     let RowInput { task, goal, .. } = *input;
-    // The placements are ordered so that a key moves in the first one, if it moves in any.
+    // The placements of the keys are ordered so that a key moves in the first one, if it moves in
+    // any.
     let is_large_change =
         input.is_large() && input.is_first_placement() && task.model.moves_a_key();
-    if !is_large_change || !goal.has_flag() || goal.class() == Availability {
+    // The search supports only goals that the cluster model itself evaluates, except availability.
+    let is_supported_goal = goal.has_flag() && goal.class() != Availability;
+    if !is_large_change || !is_supported_goal {
         return None;
     }
-    // This search builds a smaller scenario, so it cannot continue a saved run. Its result only
-    // adds words to an open verdict, and a lemma has no verdict that is shown.
-    if input.query.past.is_some() || matches!(goal, Goal::Lemma(_)) {
+    // This search builds a smaller scenario, so it cannot start at the end of a saved trace.
+    if input.query.past.is_some() {
         return None;
     }
-    input.plan(Search::SmallChange, SMALL_CHANGE_STATES.min(input.half_the_limit() / BOUND_SHARE))
+    // If this search finds nothing, it only adds a remark to an inconclusive verdict. A lemma (a
+    // helper property that rules out an outcome) has no verdict that is shown.
+    if matches!(goal, Goal::Lemma(_)) {
+        return None;
+    }
+    let share_of_limit = input.half_the_limit() / BOUND_SHARE;
+    input.plan(Search::SmallChange, SMALL_CHANGE_STATES.min(share_of_limit))
 }
 
-/// Looks for a real run that confirms a counterexample of an abstraction. It first searches all
-/// similar runs, and then takes random walks through them.
+/// Looks for a real run that confirms a candidate: an abstraction's counterexample, which may be
+/// impossible. The row first searches all similar real runs, and then takes random walks through
+/// them.
 ///
 /// Without this row, a long counterexample that only an abstraction finds would leave its property
 /// inconclusive.
 pub(super) fn candidates(input: &RowInput<'_>) -> Option<Plan> {
     let RowInput { query, task, goal, .. } = *input;
-    for faults in query.unconfirmed(task, goal).map(|candidate| candidate.faults) {
-        // A candidate of the coarse form (it has no `faults`) gets only a part of the user's limit,
-        // because the usual abstraction may still need the rest.
-        let share = CANDIDATE_STATES.min(input.half_the_limit() / BOUND_SHARE);
-        let most = if faults.is_none() { share } else { QUICK_BUDGET };
-        let steps = input.budget.max(FIRST_BUDGET).min(most);
-        let guided = Search::Candidate(goal.flag(), faults);
-        let mut plan = task.untried(guided, goal, steps.min(CANDIDATE_STATES));
-        if faults.is_some() || goal.class() != Availability {
-            plan = plan.or(task.untried(Search::CandidateWalks(goal.flag(), faults), goal, steps));
+    for candidate in query.unconfirmed(task, goal) {
+        let faults = candidate.faults;
+        // The coarse abstraction (it follows one request at a time) cannot tell which faults its
+        // counterexamples need. They get only a part of the user's limit on states, because the
+        // usual abstraction may still need the rest.
+        let is_from_coarse = faults.is_none();
+        let share_of_limit = CANDIDATE_STATES.min(input.half_the_limit() / BOUND_SHARE);
+        let largest_budget = if is_from_coarse { share_of_limit } else { QUICK_BUDGET };
+        let budget = input.budget.max(FIRST_BUDGET).min(largest_budget);
+
+        let similar_runs = Search::Candidate(goal.flag(), faults);
+        if let Some(plan) = task.untried(similar_runs, goal, budget.min(CANDIDATE_STATES)) {
+            return Some(plan);
         }
-        if plan.is_some() {
-            return plan;
+        let skips_walks = is_from_coarse && goal.class() == Availability;
+        let walks = Search::CandidateWalks(goal.flag(), faults);
+        if !skips_walks && let Some(plan) = task.untried(walks, goal, budget) {
+            return Some(plan);
         }
     }
     None
 }
 
-/// Searches the coarse abstraction. It decides most goals, so it gets the budget of the next round.
+/// Searches the coarse abstraction, which follows one request at a time. It decides most goals, so
+/// it usually gets the larger budget of states of the next round.
 ///
 /// Without this row, most checks of five nodes, such as `defaults-five-nodes`, would take far
 /// longer or stay open. A layout change would get only a verdict with a bound on delays.
 pub(super) fn coarse(input: &RowInput<'_>) -> Option<Plan> {
-    let form @ Search::Coarse(_) = input.pending_form()? else { return None };
+    let Some(search @ Search::Coarse(_)) = input.pending_form() else { return None };
+    // In the first, short round, only the first placement of the keys is searched.
+    if input.phase == Phase::Opening && !input.is_first_placement() {
+        return None;
+    }
+    // The first arm that matches wins, so a layout change takes precedence over `--quick`.
     let budget = match input.phase {
-        Phase::Opening if !input.is_first_placement() => return None,
-        // In a layout change, each state is much slower. A smaller budget leaves time for the
-        // bounded searches.
+        // In a layout change, each state is much slower. A smaller budget of states leaves time for
+        // the searches with a bound on delays.
         Phase::Opening if input.has_gossip() => COARSE_STATES / input.cost_of_gossip(),
         Phase::Rounds if input.has_gossip() => {
             input.budget.min(QUICK_BUDGET / GROWTH) / input.cost_of_gossip()
         }
-        // In the opening, only the first placement is searched. One counterexample is enough to
-        // refute, so that placement gets the budget of all.
+        // One counterexample is enough to refute a property. So the only placement that this round
+        // searches gets the states of all placements.
         Phase::Opening => FIRST_BUDGET.min(COARSE_STATES * input.placements()),
-        // A quick check keeps half of its effort for the bounded searches.
+        // A quick check keeps half of its effort for the searches with a bound on delays.
         Phase::Rounds if input.query.is_quick => (input.budget * GROWTH).min(QUICK_BUDGET / GROWTH),
-        _ => input.budget.saturating_mul(GROWTH),
+        Phase::Rounds | Phase::Last => input.budget.saturating_mul(GROWTH),
     };
-    input.plan(form, budget)
+    input.plan(search, budget)
 }
 
 /// Takes random walks in which all requests before the last put have ended without a fault. The
 /// faults then hit that put and the reads after it. The row is skipped if a theorem says that the
 /// property holds.
 ///
-/// Without this row, a scenario with long scripts would spend its walks on the early requests, and
-/// miss a simple violation at the end.
+/// Without this row, a scenario whose clients send many requests would spend its random walks on
+/// the early requests, and miss a simple violation at the end.
 pub(super) fn last_put(input: &RowInput<'_>) -> Option<Plan> {
     let Goal::Violation(property) = input.goal else { return None };
     let scenario = input.query.scenario;
-    let may_fail = input.goal.class() == Safety && theorems_for(scenario, property).is_none();
-    if !may_fail || !input.is_first_placement() || !has_requests_before_last_put(scenario) {
+    let is_unproved_safety =
+        input.goal.class() == Safety && theorems_for(scenario, property).is_none();
+    if !is_unproved_safety || !input.is_first_placement() || !has_requests_before_last_put(scenario)
+    {
         return None;
     }
     input.plan(Search::LastPutWalks, FIRST_BUDGET)
 }
 
-/// Searches the usual abstraction, once the coarse form has ended or does not apply.
+/// Searches the usual abstraction, which replaces background repair by merges at any time. It is
+/// due once the coarse abstraction (it follows one request at a time) has ended or does not apply.
 ///
-/// Without this row, such a scenario would need the full model for a "holds", which rarely fits
-/// with anti-entropy.
+/// Without this row, a scenario that the coarse abstraction cannot decide would need the full model
+/// for a "holds". With anti-entropy, the full model usually has too many states.
 pub(super) fn abstraction(input: &RowInput<'_>) -> Option<Plan> {
-    let form @ Search::Abstraction = input.pending_form()? else { return None };
-    input.plan(form, input.budget)
+    if input.pending_form() != Some(Search::Abstraction) {
+        return None;
+    }
+    input.plan(Search::Abstraction, input.budget)
 }
 
-/// Searches the runs with the next higher bound on delays, if that probably fits the budget.
+/// Searches the runs with the next higher bound on delays (such as late messages), if that search
+/// probably fits the budget of states.
 ///
-/// Without this row, a scenario that is too large for a verdict would get no bound either, and
-/// counterexamples with one or two late messages would be found late.
+/// Without this row, a scenario that is too large for a verdict would not even get the partial
+/// result that no run with few delays violates the property. Also, counterexamples with one or two
+/// late messages would be found late.
 pub(super) fn delays(input: &RowInput<'_>) -> Option<Plan> {
+    // The function `probes` plans these searches for availability.
     if input.goal.class() == Availability {
         return None;
     }
     let search = input.next_bound(Delays)?;
     // If a long check has not yet finished the search with one delay, that search gets a larger
-    // share. Otherwise the check could end without any bound.
+    // share of the budget of states. Otherwise the check could end without a result for any bound.
     let is_overdue = search == Delays(1) && input.budget >= QUICK_BUDGET;
-    let share = if is_overdue { LARGE_BOUND_SHARE } else { BOUND_SHARE };
-    input.plan_if_it_fits(search, input.budget / share)
+    let divisor = if is_overdue { LARGE_BOUND_SHARE } else { BOUND_SHARE };
+    input.plan_if_it_fits(search, input.budget / divisor)
 }
 
-/// Tries the coarse form on a layout change, although the scenario has a bound on delays. A "holds"
-/// without a bound also answers that question. The coarse form gets a part of the states that the
-/// bounded search would need.
+/// Tries the coarse abstraction (it follows one request at a time) on a layout change, although the
+/// scenario has a bound on delays. A "holds" for all runs also covers the runs within the bound.
+/// The abstraction gets a part of the states that the bounded search would need.
 ///
 /// Without this row, a join with `delays = 3` would take far longer than the same join without a
 /// bound.
 pub(super) fn beyond_bound(input: &RowInput<'_>) -> Option<Plan> {
     let RowInput { query, task, goal, .. } = *input;
-    if !input.has_gossip()
-        || !query.chooses_freely()
-        || query.actors.is_some()
-        || !task.has_reached_all()
-    {
+    let may_use_abstraction = input.has_gossip()
+        && query.chooses_freely()
+        && query.actors.is_none()
+        && task.has_reached_all();
+    if !may_use_abstraction {
         return None;
     }
-    // The coarse form saves no time if the bounded search must run anyway. That is so if another
-    // goal has no coarse form, or if the coarse form has failed in some placement.
-    let is_needed =
-        |other: &Goal| query.is_open(task, *other) && task.coarse_form(*other).is_none();
-    let mut records = query.tasks_for(goal).flat_map(|other| &other.records);
-    let is_alarm = |record: &Record| {
-        record.doubt.is_some() || record.candidates.iter().any(|one| one.goal == goal)
+    // The abstraction saves no time if the search with the bound on delays is needed anyway. That
+    // is so if the abstraction does not apply to some undecided goal of this task.
+    let needs_bounded_search = |other_goal: &Goal| {
+        query.is_open(task, *other_goal) && task.coarse_form(*other_goal).is_none()
     };
-    if task.goals.iter().any(is_needed) || records.any(is_alarm) {
+    if task.goals.iter().any(needs_bounded_search) {
         return None;
     }
-    let bounded = bounded_states(input.states(Delays(0)), query.scenario.delays()?);
-    if bounded < SLOW_BOUND_STATES {
+    // The search with the bound is also needed if the abstraction has failed in some placement of
+    // the keys: it could not be used there, or it has found a counterexample.
+    let abstraction_has_failed = |record: &Record| {
+        record.doubt.is_some() || record.candidates.iter().any(|candidate| candidate.goal == goal)
+    };
+    let mut records = query.tasks_for(goal).flat_map(|other_task| &other_task.records);
+    if records.any(abstraction_has_failed) {
         return None;
     }
-    let share = bounded.min(input.half_the_limit()) / BOUND_SHARE / input.cost_of_gossip();
-    input.plan(task.coarse_form(goal)?, share.min(QUICK_BUDGET / GROWTH))
+    let estimated_states = bounded_states(input.states(Delays(0)), query.scenario.delays()?);
+    if estimated_states < SLOW_BOUND_STATES {
+        return None;
+    }
+    let budget =
+        estimated_states.min(input.half_the_limit()) / BOUND_SHARE / input.cost_of_gossip();
+    input.plan(task.coarse_form(goal)?, budget.min(QUICK_BUDGET / GROWTH))
 }
 
-/// Raises the number of delays, one by one, up to the scenario's bound.
+/// Searches the runs with at most 0, 1, 2, ... delays (such as late messages), up to the scenario's
+/// bound.
 ///
 /// Without this row, a scenario with `delays` would get no verdict, because this is the search that
 /// decides it.
 pub(super) fn within_bound(input: &RowInput<'_>) -> Option<Plan> {
     let query = input.query;
     let search = input.next_bound(Delays)?;
-    if query.actors.is_none() && !query.scenario.outcomes().is_empty() {
+    let uses_cluster_model = query.actors.is_none();
+    // Each line of `[outcomes]` has its own searches. They share the time, so each gets only this
+    // round's budget of states.
+    if uses_cluster_model && !query.scenario.outcomes().is_empty() {
         return input.plan_if_it_fits(search, input.budget);
     }
-    if search.delays() > Some(1) && !input.fits(search, input.budget) {
+    // A search with two or more delays waits for a round whose budget of states probably suffices.
+    let has_several_delays = search.delays().is_some_and(|delays| delays > 1);
+    if has_several_delays && !input.fits(search, input.budget) {
         return None;
     }
-    // No other search competes for the time, so starting again with a larger budget in each round
-    // would only waste work. The search gets a large budget at once.
-    let pauses = query.actors.is_none() && input.budget <= QUICK_BUDGET;
-    input.plan(search, if pauses || query.is_quick { QUICK_BUDGET } else { UNLIMITED })
+    // No other search competes for the time, so starting again with more states in each round would
+    // only waste work. The search gets a large budget of states at once.
+    let is_early_round = input.budget <= QUICK_BUDGET;
+    let has_finite_budget = (uses_cluster_model && is_early_round) || query.is_quick;
+    input.plan(search, if has_finite_budget { QUICK_BUDGET } else { UNLIMITED })
 }
 
-/// Searches the runs with missed heartbeats and the next higher bound on delays, while the goal is
-/// still open.
+/// Searches the runs with missed heartbeats and the next higher bound on delays (such as late
+/// messages), while the goal is still undecided.
 ///
-/// Without this row, a violation that needs a suspected node would be found only after the whole
-/// scenario was covered, and never in a scenario that is too large for that.
+/// Without this row, a violation that needs a suspected node would be found only after all runs
+/// without missed heartbeats were searched, and never in a scenario that is too large for that.
 pub(super) fn heartbeats(input: &RowInput<'_>) -> Option<Plan> {
     if !input.task.needs_heartbeats(input.goal) {
         return None;
@@ -275,64 +335,80 @@ pub(super) fn heartbeats(input: &RowInput<'_>) -> Option<Plan> {
     input.plan_if_it_fits(input.next_bound(Heartbeats)?, input.budget / BOUND_SHARE)
 }
 
-/// Searches the coarse form after another search has already cleared the goal.
+/// Searches the coarse abstraction (it follows one request at a time) after another search has
+/// already ruled out the goal. Unlike the full model, that abstraction includes all runs with
+/// missed heartbeats.
 ///
 /// Without this row, the "holds" of a small scenario would cover missed heartbeats only up to a
-/// bound, while that of a large one covers all of them.
+/// bound on delays, while the "holds" of a large scenario covers all of them.
 pub(super) fn extra_coarse(input: &RowInput<'_>) -> Option<Plan> {
     if input.query.is_brief || !Gap::Heartbeats.applies(input.task.model.scenario()) {
         return None;
     }
-    let form @ Search::Coarse(_) = input.pending_form()? else { return None };
-    // The budget is proportional to the states so far, so that this optional search does not make a
-    // small check much slower.
-    let states = GROWTH * input.task.counted().map(Record::states).sum::<u64>();
-    input.plan(form, states.max(COARSE_STATES).min(input.task.gap_search_states))
+    let Some(search @ Search::Coarse(_)) = input.pending_form() else { return None };
+    // The budget of states is proportional to the states so far, so that this optional search does
+    // not make a small check much slower.
+    let states_so_far: u64 = input.task.counted().map(Record::states).sum();
+    let budget = (GROWTH * states_so_far).max(COARSE_STATES).min(input.task.gap_search_states);
+    input.plan(search, budget)
 }
 
 /// Searches the full model, once the abstractions have ended without a verdict. If the model is far
-/// too large for this round, the next bound on delays takes its place.
+/// too large for this round's budget of states, the search with the next higher bound on delays
+/// takes its place.
 ///
-/// Without this row, a scenario to which no abstraction applies, such as one with reaping, could
-/// hold only if it fits the first small budget.
+/// Without this row, a scenario to which no abstraction applies, such as one that reaps tombstones,
+/// could hold only if the first, small search of the full model visits all its states.
 pub(super) fn full(input: &RowInput<'_>) -> Option<Plan> {
     let RowInput { query, task, goal, .. } = *input;
-    // With another engine, this is the only search that can decide, so it gets all the budget at
-    // once.
+    // With another engine, this is the only search that can decide, so it gets the largest budget
+    // of states at once.
     if input.mode == Mode::OtherEngine {
         return input.plan(Search::Full, if query.is_quick { QUICK_BUDGET } else { UNLIMITED });
     }
     if input.phase == Phase::Last {
         return input.plan(Search::Full, UNLIMITED);
     }
-    // Wait while an abstraction can still decide, because it has fewer states. A saved search also
-    // waits for the last phase, because it should write its files only once.
-    let waits = input.mode != Mode::Unreduced && input.pending_form().is_some();
-    if waits || query.storage_of(task).is_saved() {
+    // Wait while an abstraction can still decide, because it has fewer states. A search that is
+    // saved to files waits for the last, unlimited round, so that it writes its files only once.
+    let waits_for_abstraction = input.mode != Mode::Unreduced && input.pending_form().is_some();
+    if waits_for_abstraction || query.storage_of(task).is_saved() {
         return None;
     }
-    // The budget is capped, because the last phase would repeat a larger attempt right afterwards.
-    let full = input.plan_if_it_fits(Search::Full, input.budget.min(QUICK_BUDGET * GROWTH))?;
-    // Estimate the full model from the bounded searches. If the last delay has multiplied the
-    // states by `growth`, the full model has at least `growth` squared times as many. If that
-    // exceeds the budget, search the next bound instead.
-    let Some(bound @ 2..MAX_BUDGET) = task.bound(Delays, goal) else { return Some(full) };
-    let states = input.states(Delays(bound));
-    let growth = states / input.states(Delays(bound - 1)).max(1);
-    if states * growth * growth <= full.budget || task.complete(Search::Full).is_some() {
-        return Some(full);
+    // The budget of states is capped, because the last, unlimited round would repeat a larger
+    // attempt right afterwards.
+    let full_plan = input.plan_if_it_fits(Search::Full, input.budget.min(QUICK_BUDGET * GROWTH))?;
+
+    // Estimate the size of the full model from the two highest bounds on delays that have been
+    // searched. That needs a bound of at least 2, and helps only if a higher bound is possible.
+    let Some(bound @ 2..MAX_BUDGET) = task.bound(Delays, goal) else { return Some(full_plan) };
+    let states_at_bound = input.states(Delays(bound));
+    let growth = states_at_bound / input.states(Delays(bound - 1)).max(1);
+    let states_at_next_bound = states_at_bound * growth;
+    // If the last delay has multiplied the states by `growth`, assume that the full model is larger
+    // by at least two more such factors.
+    let states_of_full_model = states_at_next_bound * growth;
+    if states_of_full_model <= full_plan.budget || task.complete(Search::Full).is_some() {
+        return Some(full_plan);
     }
-    let budget = full.budget / LARGE_BOUND_SHARE;
-    if task.needs_heartbeats(goal) && task.bound(Heartbeats, goal) < Some(bound) {
+
+    // The full model is too large, so search a bound on delays in its place. The searches with
+    // missed heartbeats go first, until they have reached the same bound as those without.
+    let budget = full_plan.budget / LARGE_BOUND_SHARE;
+    let heartbeats_lag_behind = task.needs_heartbeats(goal)
+        && task.bound(Heartbeats, goal).is_none_or(|reached| reached < bound);
+    if heartbeats_lag_behind {
         return input.plan_if_it_fits(input.next_bound(Heartbeats)?, budget);
     }
-    if states * growth > budget { None } else { input.plan(Delays(bound + 1), budget) }
+    if states_at_next_bound <= budget { input.plan(Delays(bound + 1), budget) } else { None }
 }
 
-/// Searches the next bound on delays for `available-writes` and `available-reads`. Testing them is
-/// slow, so this row comes after the searches that can decide.
+/// Searches the runs with the next higher bound on delays for `available-writes` and
+/// `available-reads`. These properties are tested with extra requests (*probes*), which is slow. So
+/// this row comes after the searches that can show a "holds".
 ///
-/// Without this row, an open verdict on availability would have no bound.
+/// Without this row, an inconclusive verdict on availability could not say up to how many delays
+/// the property is known to be true.
 pub(super) fn probes(input: &RowInput<'_>) -> Option<Plan> {
     if input.goal.class() != Availability {
         return None;
@@ -354,11 +430,11 @@ pub(super) fn livelocks(input: &RowInput<'_>) -> Option<Plan> {
 
 /// Searches all orders of gossip if two operators propose changes.
 ///
-/// Without this row, a cluster that two rival layouts split for ever would need more delays than a
-/// bounded search can afford.
+/// Without this row, the check would miss that two rival layouts can split a cluster for ever. Such
+/// a run needs more late messages than a search with a bound on delays can afford.
 pub(super) fn races(input: &RowInput<'_>) -> Option<Plan> {
-    let operators = input.query.scenario.membership.as_ref()?.operators.len();
-    if input.goal.class() != Convergence || operators < 2 {
+    let operator_count = input.query.scenario.membership.as_ref()?.operators.len();
+    if input.goal.class() != Convergence || operator_count < 2 {
         return None;
     }
     input.plan(Search::Races, input.budget)

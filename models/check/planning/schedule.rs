@@ -1,10 +1,11 @@
-//! Chooses the next search of a task. The schedule is the table [`TABLE`], and the first of its
-//! rows that wants a search gets it. `rows.rs` says why each row exists. The two rows of
-//! `gap_searches.rs` add the runs with missed heartbeats, without which a "holds" would be wrong
-//! for real nodes.
+//! Chooses the next search of a task (a group of goals in one placement of the keys). The schedule
+//! is the table [`TABLE`], and the first of its rows that wants a search gets it. `rows.rs` says
+//! why each row exists. The two rows of `gap_searches.rs` add the runs with missed heartbeats,
+//! without which a "holds" would be wrong for real nodes.
 //!
-//! Budgets count states, and not time. So without a time limit, each machine makes the same
-//! choices.
+//! This file also lists the rounds of a check, each with its budget, and tells when a quick check
+//! has done enough. Budgets count states, and not time. So without a time limit, each machine makes
+//! the same choices.
 
 use super::budgets::{FIRST_BUDGET, GROWTH, QUICK_BUDGET, QUICK_EFFORT, UNLIMITED, cost, effort};
 use super::goal::Goal;
@@ -16,27 +17,31 @@ use super::row_input::RowInput;
 use super::storage::Storage;
 use super::{gap_searches, rows};
 use crate::cluster_model::internal::kind_of_placement;
-use Goals::{Covered, Found, Open};
+use GoalState::{Covered, Found, Open};
 use std::collections::BTreeMap;
 
-/// The state of a goal in one task. Each row applies to the goals in one state.
+/// The state of a goal, such as the violation of a property, in one task. Each row of the schedule
+/// applies to the goals in one state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Goals {
-    /// The goal has a run.
+enum GoalState {
+    /// A search has found a run that meets the goal, such as a counterexample.
     Found,
-    /// The goal has no run yet, and no search has covered the scenario.
+    /// No search has found a run that meets the goal, and none has ruled out such a run.
     Open,
-    /// A search has cleared the goal in the scenario as it is written. Gap searches may remain.
+    /// A search has shown that no run of the scenario, as it is written, meets the goal. The
+    /// searches that add missed heartbeats (`gap_searches.rs`) may remain.
     Covered,
 }
 
-/// A row of the schedule: its name, the goals, phases and modes to which it applies, and the
-/// function that returns its search.
+/// A row of the schedule: its name; the state of the goals, the phases and the modes to which it
+/// applies; and the function that returns its search if that is due.
 type Row =
-    (&'static str, Goals, &'static [Phase], &'static [Mode], fn(&RowInput<'_>) -> Option<Plan>);
+    (&'static str, GoalState, &'static [Phase], &'static [Mode], fn(&RowInput<'_>) -> Option<Plan>);
 
 const ALL_MODES: &[Mode] = &[Usual, Suite, Saved, Bounded, Unreduced, OtherEngine];
 
+/// The schedule. The order matters: the first row that applies and returns a search gets that
+/// search.
 #[rustfmt::skip]
 const TABLE: &[Row] = &[
     ("shortest",         Found,   &[Opening, Rounds],       &[Usual],                           rows::shortest),
@@ -63,31 +68,44 @@ const TABLE: &[Row] = &[
 
 /// Describes each row in one line. A test compares these lines with the table in `docs/search.md`.
 pub fn schedule() -> Vec<String> {
-    TABLE.iter().map(|row| format!("{} {:?} {:?} {:?}", row.0, row.1, row.2, row.3)).collect()
+    let mut lines = Vec::new();
+    for (name, goal_state, phases, modes, _) in TABLE {
+        lines.push(format!("{name} {goal_state:?} {phases:?} {modes:?}"));
+    }
+    lines
 }
 
-/// One round of the loop: its phase, and its budget in states.
+/// One round of a check, in which all tasks do the searches that are due: its phase, and its budget
+/// in states.
 pub(crate) type Round = (Phase, u64);
 
 impl Query<'_> {
+    /// Returns the mode of `task`, which selects the rows of the schedule that apply. If several
+    /// modes fit, the first one below wins.
     fn mode(&self, task: &Task) -> Mode {
         let storage = self.storage_of(task);
-        // After half of its time, a saved check skips all other searches. The rest of the time goes
-        // to the full model, whose progress a later command can resume.
-        let is_late = storage.is_saved() && self.deadline.halved().met().is_some();
-        match storage {
-            _ if self.scenario.delays().is_some() => Bounded,
-            Storage::OtherEngine => OtherEngine,
-            _ if !self.takes_shortcuts || is_late => Unreduced,
-            Storage::Kept(_) | Storage::Spilled(_) => Saved,
-            _ if self.is_thorough() => Suite,
-            Storage::Memory(_) => Usual,
+        // A check that saves its search to files skips the optional searches after half of its
+        // time. The rest of the time goes to the full model, whose search a later command can
+        // resume.
+        let is_short_of_time = storage.is_saved() && self.deadline.halved().met().is_some();
+        if self.scenario.delays().is_some() {
+            Bounded
+        } else if storage == Storage::OtherEngine {
+            OtherEngine
+        } else if !self.takes_shortcuts || is_short_of_time {
+            Unreduced
+        } else if storage.is_saved() {
+            Saved
+        } else if self.is_thorough() {
+            Suite
+        } else {
+            Usual
         }
     }
 
     /// Whether to prefer the full model to the quick searches. A test of the protocol code does,
     /// because its verdict should not rest on an abstraction. So does a search for all minimal sets
-    /// of faults, because one early run would not end it.
+    /// of faults, because one early counterexample would not end that search.
     fn is_thorough(&self) -> bool {
         self.is_test || self.aim == Aim::EveryWay
     }
@@ -97,92 +115,128 @@ impl Query<'_> {
         self.takes_shortcuts && !self.is_thorough() && matches!(self.storage, Storage::Memory(_))
     }
 
-    /// Whether `task` takes part in the opening. In a layout change, only the first placement of
-    /// each kind does, because the others are similar.
-    fn has_opening(&self, task: &Task) -> bool {
+    /// Whether `task` takes part in the opening: the first round, which is a short look for
+    /// counterexamples.
+    ///
+    /// In a layout change, placements of the keys that differ only by a renaming of nodes form a
+    /// *kind*. Only the first placement of each kind takes part, because the others are similar.
+    fn takes_part_in_opening(&self, task: &Task) -> bool {
         if !self.chooses_freely() {
             return false;
         }
-        let Some(kind) = kind_of_placement(&task.model) else { return true };
-        let first = self.tasks_in(task.group).find(|it| kind_of_placement(&it.model) == Some(kind));
-        first.is_some_and(|first| std::ptr::eq(first, task))
+        let Some(kind) = kind_of_placement(&task.model) else {
+            // The scenario has no layout change, so all placements take part.
+            return true;
+        };
+        let first_of_kind =
+            self.tasks_in(task.group).find(|other| kind_of_placement(&other.model) == Some(kind));
+        first_of_kind.is_some_and(|first| std::ptr::eq(first, task))
     }
 
-    /// Returns the rounds of this check, in their order. A quick, unreduced or saved check omits
-    /// the two largest budgets, whose bounded searches can fill several gigabytes.
+    /// Returns the rounds of this check in their order, each with its budget of states.
+    ///
+    /// A check omits the two largest finite budgets if it is quick, has its reductions off, or
+    /// saves its search to files. With those budgets, a search with a bound on delays can fill
+    /// several gigabytes.
     pub(crate) fn rounds(&self) -> Vec<Round> {
-        let has_few = self.is_quick || !self.takes_shortcuts || self.storage.is_saved();
-        let most = if has_few { QUICK_BUDGET } else { QUICK_BUDGET * GROWTH * GROWTH };
-        let budgets = (0..).map(|round| FIRST_BUDGET * GROWTH.pow(round));
+        let omits_largest_budgets =
+            self.is_quick || !self.takes_shortcuts || self.storage.is_saved();
+        let largest_budget =
+            if omits_largest_budgets { QUICK_BUDGET } else { QUICK_BUDGET * GROWTH * GROWTH };
         let mut rounds = vec![(Opening, FIRST_BUDGET / GROWTH)];
-        rounds.extend(budgets.take_while(|budget| *budget <= most).map(|budget| (Rounds, budget)));
+        let mut budget = FIRST_BUDGET;
+        while budget <= largest_budget {
+            rounds.push((Rounds, budget));
+            budget *= GROWTH;
+        }
         if !self.is_quick {
             rounds.push((Last, UNLIMITED));
         }
         rounds
     }
 
-    /// Whether the searches so far have used up the fixed effort of `--quick`.
+    /// Whether the searches so far have used up the fixed amount of work that `--quick` allows.
     pub(crate) fn has_spent_quick_effort(&self) -> bool {
-        let states = |task: &Task| task.records.iter().map(cost).sum();
-        self.tasks.iter().map(states).map(effort).sum::<u64>() >= QUICK_EFFORT
+        let mut total_effort: u64 = 0;
+        for task in &self.tasks {
+            let states: u64 = task.records.iter().map(cost).sum();
+            total_effort += effort(states);
+        }
+        total_effort >= QUICK_EFFORT
     }
 
-    /// Returns the next search of `task` in this round, with the goals that want it. Returns `None`
-    /// if no row has a search for this budget.
+    /// Returns the next search of `task` in this round, with the goals that the search should look
+    /// for. Returns `None` if no row of the schedule has a search for the round's budget of states.
     pub(crate) fn next(&self, task: &Task, (phase, budget): Round) -> Option<(Plan, Vec<Goal>)> {
-        if phase == Opening && !self.has_opening(task) {
+        if phase == Opening && !self.takes_part_in_opening(task) {
             return None;
         }
-        // A lemma gets no unlimited search. It could use all the time, and leave none for the
-        // outcomes that it should help to decide.
+        // A lemma (a helper property that rules out an outcome) gets no unlimited search. That
+        // search could use all the time, and leave none for the outcomes themselves.
         if phase == Last && matches!(task.group, GoalGroup::Lemma(_)) {
             return None;
         }
         let mode = self.mode(task);
-        let kinds = Vec::from_iter(task.goals.iter().map(|goal| (*goal, self.kind(task, *goal))));
-        for &(row, goals, phases, modes, due) in TABLE {
+        let goal_states: Vec<(Goal, Option<GoalState>)> =
+            task.goals.iter().map(|&goal| (goal, self.goal_state(task, goal))).collect();
+        for &(row_name, required_state, phases, modes, plan_if_due) in TABLE {
             if !phases.contains(&phase) || !modes.contains(&mode) {
                 continue;
             }
-            let mut wanted: BTreeMap<Plan, Vec<Goal>> = BTreeMap::new();
-            for &(goal, _) in kinds.iter().filter(|(_, kind)| *kind == Some(goals)) {
-                let input = RowInput { query: self, task, goal, mode, phase, budget };
-                // A saved check skips rows when its time is short. So it may run only searches
-                // whose violations the required searches would find too. Otherwise its verdict
-                // would depend on the speed of the machine.
-                if let Some(plan) = due(&input)
-                    && (mode != Saved || gap_searches::includes(task, goal, plan))
-                {
-                    let plan = Plan { row, is_gap_search: goals == Covered, ..plan };
-                    wanted.entry(plan).or_default().push(goal);
+            // Ask the row about each goal. Goals that get the same plan share one search.
+            let mut goals_by_plan: BTreeMap<Plan, Vec<Goal>> = BTreeMap::new();
+            for &(goal, state) in &goal_states {
+                if state != Some(required_state) {
+                    continue;
                 }
+                let input = RowInput { query: self, task, goal, mode, phase, budget };
+                let Some(plan) = plan_if_due(&input) else { continue };
+                // A check that saves its search to files skips rows when its time is short. So it
+                // may start only searches whose violations the required searches would find too.
+                // Otherwise its verdict would depend on the speed of the machine.
+                if mode == Saved && !gap_searches::includes(task, goal, plan) {
+                    continue;
+                }
+                let plan = Plan { row: row_name, is_gap_search: required_state == Covered, ..plan };
+                goals_by_plan.entry(plan).or_default().push(goal);
             }
-            if !wanted.is_empty() {
-                return wanted.pop_first();
+            // If the goals got different plans, return one. A later call can return the others.
+            if let Some(plan_with_goals) = goals_by_plan.pop_first() {
+                return Some(plan_with_goals);
             }
         }
         None
     }
 
     /// Returns the state of `goal` in `task`, or `None` if no further search of this task can help
-    /// it.
-    fn kind(&self, task: &Task, goal: Goal) -> Option<Goals> {
+    /// to decide the goal.
+    fn goal_state(&self, task: &Task, goal: Goal) -> Option<GoalState> {
         if !self.matters(goal) {
             return None;
         }
         if self.covering_search(task, goal).is_some() {
-            return (!self.is_found(goal) && !task.is_cut_short(goal)).then_some(Covered);
+            // Only the searches that add missed heartbeats remain. They are useless if a run that
+            // meets the goal is known, or if one of the user's limits has stopped one of them.
+            if self.is_found(goal) || task.is_cut_short(goal) {
+                return None;
+            }
+            return Some(Covered);
         }
-        self.ended_by(task.group).is_none().then(|| if self.is_found(goal) { Found } else { Open })
+        let has_hit_user_limit = self.ended_by(task.group).is_some();
+        if has_hit_user_limit {
+            return None;
+        }
+        if self.is_found(goal) { Some(Found) } else { Some(Open) }
     }
 
-    /// Whether `task` has stopped only for lack of budget, so that a longer check would search
-    /// further.
+    /// Whether `task` has stopped only because its budget of states was too small, so that a longer
+    /// check would search further.
     pub(crate) fn is_paused(&self, task: &Task) -> bool {
         if self.next(task, (Last, UNLIMITED)).is_some() {
             return true;
         }
+        // In a quick check, another engine gets one attempt with a fixed budget of states. The
+        // schedule then offers no further search, even if the task is still undecided.
         let had_one_try = self.is_quick && self.storage_of(task) == Storage::OtherEngine;
         had_one_try && self.ended_by(task.group).is_none() && !self.is_done(task)
     }

@@ -1,4 +1,5 @@
-//! Selects where a search keeps its states: in memory, in a checkpoint, or on disk.
+//! Selects where a search keeps its states: in memory, in a checkpoint, or on disk. Also starts or
+//! resumes a search with the chosen storage.
 
 use super::record::Search;
 use crate::check::{CheckError, key};
@@ -7,6 +8,7 @@ use crate::scenario::Property;
 use crate::search::{Checkpoint, Exhaust, Exploration, Limits, Progress, Spill, Stopped};
 use std::path::Path;
 
+/// A callback that receives the counts of a search so far, and returns false to stop the search.
 type OnProgress<'a> = &'a mut dyn FnMut(&Progress) -> bool;
 
 /// A function that searches the full model in place of our breadth-first engine. It may use several
@@ -39,10 +41,12 @@ impl<'a> Storage<'a> {
         matches!(self, Storage::Kept(_) | Storage::Spilled(_))
     }
 
-    /// Returns the folder in which `search` starts again when the memory is full, if it can.
+    /// Returns the folder in which `search` starts again on disk when the memory is full. Returns
+    /// `None` if there is no such folder, or if this kind of search cannot move to disk.
     pub(crate) fn overflow(self, search: Search) -> Option<&'a Path> {
         match (self, search) {
             (Storage::Memory(folder), Search::Full | Search::Abstraction) => folder,
+            // The full model is on disk from the start here, so only the abstraction can move.
             (Storage::Spilled(folder), Search::Abstraction) => Some(folder),
             _ => None,
         }
@@ -50,6 +54,8 @@ impl<'a> Storage<'a> {
 
     /// Continues the saved search, or begins it. The files are valid for only one list of
     /// properties, so the search always checks all properties of `model`.
+    ///
+    /// Panics unless the storage is `Kept` or `Spilled`.
     pub(crate) fn resume(
         self,
         packed: &Packed,
@@ -57,37 +63,54 @@ impl<'a> Storage<'a> {
         limits: Limits,
         report: OnProgress<'_>,
     ) -> Result<Exploration<PackedAction>, CheckError> {
-        let asked = Vec::from_iter(model.asked());
-        let key = key(model, &asked);
-        Ok(match self {
+        let properties = Vec::from_iter(model.asked());
+        // The key identifies this search, so that it never resumes from the files of another one.
+        let search_key = key(model, &properties);
+        let exploration = match self {
             Storage::Kept(folder) => {
-                packed.with_checkpoint(&asked, limits, &Checkpoint::new(folder, &key), report)?
+                let checkpoint = Checkpoint::new(folder, &search_key);
+                packed.with_checkpoint(&properties, limits, &checkpoint, report)?
             }
             Storage::Spilled(folder) => {
-                packed.on_disk(&asked, limits, &Spill::new(folder, &key), report)?
+                let spill = Spill::new(folder, &search_key);
+                packed.on_disk(&properties, limits, &spill, report)?
             }
             _ => unreachable!("this search is not saved"),
-        })
+        };
+        Ok(exploration)
     }
 }
 
-/// Runs a search that cannot be resumed. It keeps its states in memory, or in a temporary subfolder
-/// if `disk` is given.
+/// Searches `space` for violations of `properties`. The search cannot be resumed. It keeps its
+/// states in memory, or in a temporary subfolder of `disk` if that is given.
+///
+/// With `every_way`, a search in memory goes on after the first counterexample, to find one for
+/// each minimal set of faults. A search on disk ignores `every_way`.
 pub(crate) fn explore<S: Exhaust>(
     (space, disk): (&S, Option<&Path>),
-    asked: &[Property],
+    properties: &[Property],
     every_way: bool,
     limits: Limits,
     report: OnProgress<'_>,
 ) -> Exploration<S::Action> {
-    let Some(within) = disk else { return space.in_memory(asked, every_way, limits, report) };
-    let mut on_disk = || -> Result<_, Box<dyn std::error::Error>> {
-        let folder = tempfile::TempDir::with_prefix_in("dynamo-states-", within)?;
-        Ok(space.on_disk(asked, limits, &Spill::new(folder.path(), ""), report)?)
+    let Some(parent_folder) = disk else {
+        return space.in_memory(properties, every_way, limits, report);
     };
-    on_disk().unwrap_or_else(|error| {
-        let unkept =
-            Some(format!("The search could not continue in {}: {error}", within.display()));
-        Exploration { unkept, stopped: Some(Stopped::Memory), ..Exploration::empty() }
+    let mut search_on_disk = || -> Result<_, Box<dyn std::error::Error>> {
+        let folder = tempfile::TempDir::with_prefix_in("dynamo-states-", parent_folder)?;
+        // No later search reads these files, so they need no key that identifies the search.
+        let no_key = "";
+        Ok(space.on_disk(properties, limits, &Spill::new(folder.path(), no_key), report)?)
+    };
+    // The search has moved to disk because the memory was full. So if the disk fails too, report
+    // that the limit on memory has stopped the search.
+    search_on_disk().unwrap_or_else(|error| {
+        let message =
+            format!("The search could not continue in {}: {error}", parent_folder.display());
+        Exploration {
+            unkept: Some(message),
+            stopped: Some(Stopped::Memory),
+            ..Exploration::empty()
+        }
     })
 }
