@@ -1,6 +1,6 @@
-//! Keeps the cached node steps of the placement that is being searched, so that its next search
-//! starts warm. The caches of all placements together would fill the memory, so they are dropped
-//! when the placement changes.
+//! Builds the model for each search, and keeps it with its cache of computed node steps. The next
+//! search in the same placement of the keys then need not compute these steps again. The caches of
+//! all placements together would fill the memory, so they are dropped when the placement changes.
 
 use super::shorten::states_of;
 use crate::check::planning::query::{GoalGroup, Task};
@@ -14,7 +14,7 @@ use std::sync::Arc;
 pub(crate) struct Extras {
     /// Whether nodes may suspect a silent peer.
     pub(crate) heartbeats: bool,
-    /// Whether a restarted node checks its disk with its neighbours.
+    /// Whether a restarted node asks its neighbours if its disk was rolled back.
     pub(crate) disk_check: bool,
     /// Whether messages that seem to have no effect stay in flight.
     pub(crate) unpruned: bool,
@@ -29,20 +29,23 @@ pub(crate) struct Space {
     pub(crate) packed: Arc<Packed>,
 }
 
+/// The models and cached node steps that the searches of one check share.
 #[derive(Default)]
 pub(crate) struct Caches {
     /// The model of the placement that the caches belong to.
     model: Option<ClusterModel>,
+    /// The models that were built for this placement, each under its goal group and its extras.
     pub(crate) spaces: Vec<((GoalGroup, Extras), Space)>,
-    /// The abstractions that have run out of budget. The next round reuses their cached steps.
+    /// The abstractions whose search has used up its budget of states. The next attempt, with a
+    /// larger budget, reuses their cached steps.
     pub(crate) abstractions: Vec<((GoalGroup, Search), Abstraction)>,
-    /// What the coarse abstraction has learned about gossip. All placements of a layout change
-    /// share it, so it is never dropped.
+    /// The results about gossip that the coarse abstraction (it follows one request at a time) has
+    /// computed. All placements of a layout change share them, so they are never dropped.
     pub(crate) gossip: KnownGossip,
 }
 
 impl Caches {
-    /// Drops all cached steps, to free their memory.
+    /// Drops all cached steps, to free their memory. Only the results about gossip stay.
     pub(crate) fn clear(&mut self) {
         let gossip = std::mem::take(&mut self.gossip);
         *self = Caches::default();
@@ -51,52 +54,70 @@ impl Caches {
 
     /// Prepares for a search of `model`, and drops the cached steps that it cannot use.
     pub(crate) fn move_to(&mut self, model: &ClusterModel) {
-        let Some(old) = self.model.replace(model.clone()) else { return };
-        if old.scenario() == model.scenario() {
+        let Some(previous) = self.model.replace(model.clone()) else { return };
+        // Each placement has its own copy of the scenario, so equal scenarios mean the same one.
+        if previous.scenario() == model.scenario() {
             return;
         }
         self.abstractions.clear();
-        for old in self.spaces.drain(..).map(|(_, space)| space.model).chain([old]) {
-            if !share_steps(&old, model) {
-                old.forget_steps();
+        let cached_models = self.spaces.drain(..).map(|(_, space)| space.model);
+        for old_model in cached_models.chain([previous]) {
+            // Keep a cache of steps if the new model uses that same cache.
+            if !share_steps(&old_model, model) {
+                old_model.forget_steps();
             }
         }
     }
 
-    /// Returns the model of `task` with `extras`, from the cache if possible. If the scenario
-    /// cannot have the check of the disk, the result lacks it.
+    /// Returns the model of `task` with `extras`, from the cache if possible. If the check
+    /// continues a saved run, `past` has the actions of that run.
+    ///
+    /// `extras` may ask that a restarted node checks its disk. If the scenario does not permit
+    /// that, the result is the model without this extra.
     pub(crate) fn space(&mut self, task: &Task, past: Option<&[Action]>, extras: Extras) -> Space {
-        if let Some((_, known)) = self.spaces.iter().find(|it| it.0 == (task.group, extras)) {
-            return known.clone();
+        let key = (task.group, extras);
+        if let Some((_, cached)) = self.spaces.iter().find(|(cached_key, _)| *cached_key == key) {
+            return cached.clone();
         }
-        let model = match extras.disk_check.then(|| checking_disks(&task.model, past)) {
-            Some(None) => return self.space(task, past, Extras { disk_check: false, ..extras }),
-            checking => checking.flatten().unwrap_or_else(|| task.model.clone()),
+        let model = if extras.disk_check {
+            let Some(with_disk_check) = checking_disks(&task.model, past) else {
+                return self.space(task, past, Extras { disk_check: false, ..extras });
+            };
+            with_disk_check
+        } else {
+            task.model.clone()
         };
         let model = if extras.unpruned { model.without_pruning() } else { model };
-        let searched =
+        let searched_model =
             if extras.heartbeats { model.clone().with_heartbeats() } else { model.clone() };
-        let space = Space { model, packed: Arc::new(searched.packed()) };
-        self.spaces.push(((task.group, extras), space.clone()));
+        let space = Space { model, packed: Arc::new(searched_model.packed()) };
+        self.spaces.push((key, space.clone()));
         space
     }
 }
 
-/// Returns `model` with the check of the disk at each restart. Returns `None` if the scenario
-/// cannot have that check, or if the actions `past` are impossible with it.
+/// Returns a copy of `model` in which each restarted node checks whether its disk was rolled back.
+/// If `model` continues a saved run, `past` has the actions of that run.
+///
+/// Returns `None` if the scenario does not permit this disk check, or if the check would change the
+/// saved run or make it impossible.
 fn checking_disks(model: &ClusterModel, past: Option<&[Action]>) -> Option<ClusterModel> {
-    let Some(past) = past else { return model.checking_disks() };
-    // If the saved run has a restart, the check of the disk would change the states that follow it.
-    if model.setup().iter().chain(past).any(|it| Kind::of(it) == Kind::Recover) && !past.is_empty()
-    {
+    let Some(saved_run) = past else { return model.checking_disks() };
+    // If a node restarts in the setup or in the saved run, a check of its disk would change the
+    // states of the saved run that follow the restart.
+    let is_restart = |action: &Action| Kind::of(action) == Kind::Recover;
+    let has_restart = model.setup().iter().chain(saved_run).any(is_restart);
+    if has_restart && !saved_run.is_empty() {
         return None;
     }
-    let checking = from_the_start(model).checking_disks()?;
-    let state = states_of(&checking, past)?.pop()?;
-    Some(checking.continued(&state))
+    // Replay the saved run on the changed model, and let the search begin where that run ends.
+    let with_disk_check = from_the_start(model).checking_disks()?;
+    let last_state = states_of(&with_disk_check, saved_run)?.pop()?;
+    Some(with_disk_check.continued(&last_state))
 }
 
 impl Drop for Caches {
+    /// Frees the cached steps. Clones of the models share them, and may live on in a report.
     fn drop(&mut self) {
         let models = self.spaces.iter().map(|(_, space)| &space.model);
         models.chain(&self.model).for_each(ClusterModel::forget_steps);

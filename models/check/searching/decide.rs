@@ -1,5 +1,5 @@
-//! Runs the loop of searches on one model that the caller has built. The analyses use this to check
-//! many variants of a scenario.
+//! Executes the loop of searches on one model that the caller has built, and so in one placement of
+//! the keys. Commands that check many variants of a scenario use this in place of a whole `Check`.
 
 use super::summary::Searched;
 use crate::check::deadline::Deadline;
@@ -45,21 +45,26 @@ pub struct Decision {
 }
 
 impl Decision {
+    /// Returns the search that has decided `property`, or `None` if it is inconclusive.
     pub fn method(&self, property: Property) -> Option<Method> {
         self.methods.iter().find(|(decided, _)| *decided == property).map(|(_, method)| *method)
     }
 
+    /// Returns the verdict on `property`. It holds if a search has decided it without finding a
+    /// counterexample.
     pub fn verdict(&self, property: Property) -> Verdict {
-        match (self.exploration.trace(property), self.method(property)) {
-            (Some(trace), _) => Verdict::Refuted(trace.to_vec()),
-            (None, Some(_)) => Verdict::Holds,
-            (None, None) => Verdict::Inconclusive,
+        if let Some(counterexample) = self.exploration.trace(property) {
+            return Verdict::Refuted(counterexample.to_vec());
         }
+        let is_decided = self.method(property).is_some();
+        if is_decided { Verdict::Holds } else { Verdict::Inconclusive }
     }
 }
 
 /// Decides the properties in `asked`, in memory. The search stops if `report` returns false.
-/// Its runs replay on `model`, so it does not add the check of the disk.
+///
+/// Each counterexample must replay on `model`. So, unlike in a whole check, no search changes the
+/// model to let a restarted node check whether its disk was rolled back.
 #[doc(hidden)]
 pub fn decide(
     model: &ClusterModel,
@@ -67,7 +72,8 @@ pub fn decide(
     strategy: Strategy,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Decision {
-    decide_with_searches(model, asked, strategy, report).0
+    let (decision, _searches) = decide_with_searches(model, asked, strategy, report);
+    decision
 }
 
 /// Like [`decide`], but also returns a summary of each search.
@@ -79,12 +85,15 @@ pub fn decide_with_searches(
 ) -> (Decision, Vec<Searched>) {
     let mut query = Query { checks_disks: false, ..strategy.query(model, asked) };
     query.answer(report);
-    (query.decision(query.tasks[0].group, model), Searched::all(&query))
+    let only_task = &query.tasks[0];
+    (query.decision(only_task.group, model), Searched::all(&query))
 }
 
-/// Like [`decide`], but the gap searches may add the check of the disk. A counterexample may then
-/// need another model than `model`, so the result has the model of each one. `shortcuts` allows the
-/// abstractions.
+/// Like [`decide`], but some searches may change the model, so that a restarted node checks whether
+/// its disk was rolled back. A counterexample may then replay only on that changed model, so the
+/// result also lists the model of each counterexample.
+///
+/// If `shortcuts` is on, the searches may use abstractions and subsets of the runs.
 pub(crate) fn ways(
     model: &ClusterModel,
     asked: &[Property],
@@ -93,17 +102,20 @@ pub(crate) fn ways(
 ) -> (Exploration<Action>, Vec<ClusterModel>) {
     let mut query = Query { takes_shortcuts: shortcuts.is_on(), ..strategy.query(model, asked) };
     query.answer(report);
-    let task = &query.tasks[0];
-    let models = task.records.iter().flat_map(|it| &it.runs).map(|it| it.model.clone());
-    (query.decision(task.group, model).exploration, models.collect())
+    let only_task = &query.tasks[0];
+    let counterexamples = only_task.records.iter().flat_map(|record| &record.runs);
+    let models = counterexamples.map(|run| run.model.clone());
+    (query.decision(only_task.group, model).exploration, models.collect())
 }
 
 impl Strategy {
+    /// Returns a query with a single task: to check the properties `asked` on `model`. The query is
+    /// brief: it skips the searches that only shorten the list of what a "holds" does not cover.
     fn query<'a>(self, model: &'a ClusterModel, asked: &[Property]) -> Query<'a> {
         let Strategy { limits, every_way, first_states } = self;
         let tasks = vec![Task::new(model.clone(), asked)];
         let aim = if every_way { Aim::EveryWay } else { Aim::Verdicts };
-        let usual = Query::new(model.scenario(), Deadline::start(limits));
-        Query { tasks, aim, first_states, is_brief: true, ..usual }
+        let defaults = Query::new(model.scenario(), Deadline::start(limits));
+        Query { tasks, aim, first_states, is_brief: true, ..defaults }
     }
 }

@@ -4,7 +4,7 @@
 use super::rounds::Event;
 use crate::check::planning::goal::Goal;
 use crate::check::planning::query::{Query, Task};
-use crate::check::planning::record::End;
+use crate::check::planning::record::{End, Record};
 use crate::check::{Cleared, Finding, Judgement, Method, Runs};
 use crate::scenario::Property;
 
@@ -18,69 +18,99 @@ type OnStatus<'a> = dyn FnMut(&Query<'_>) + 'a;
 pub(crate) struct Early<'a> {
     /// Receives each verdict on a property, as soon as it is final.
     pub(crate) verdicts: Option<Box<OnVerdict<'a>>>,
-    /// Receives the properties for which a further bound on delays is cleared.
+    /// Receives a bound on delays that a search has just completed in one placement, and the
+    /// properties that have no violation within that bound.
     pub(crate) bounds: Option<Box<OnBound<'a>>>,
-    /// Receives the query after each event, so that it can print the status.
+    /// Receives the query during and after each search, so that the caller can print the status.
     pub(crate) status: Option<Box<OnStatus<'a>>>,
     /// Receives each new result for a property that a user has written in Rust.
     pub(crate) findings: Option<Box<OnFinding<'a>>>,
-    /// Whether some search has run out of its budget, or was bounded. Announcements begin then.
+    /// Whether the check has turned out to be large: some search has used up its budget of states,
+    /// or had a bound on delays. Announcements begin then.
     is_large: bool,
+    /// The goals whose final verdict has been handled, so that none is announced twice.
     announced: Vec<Goal>,
 }
 
 impl Early<'_> {
+    /// Handles one event of the loop of searches. It announces the new results if a search has
+    /// ended, and always updates the status.
     pub(crate) fn observe(&mut self, query: &Query<'_>, event: Event<'_>) {
         if let Event::Searched(task) = event {
             self.announce(query, task);
         }
-        if let Some(tell) = &mut self.status {
-            tell(query);
+        if let Some(on_status) = &mut self.status {
+            on_status(query);
         }
     }
 
-    /// Announces what the last search of `task` has added. At the first announcement, it also
-    /// covers the goals that were decided earlier.
+    /// Announces the results that the last search of `task` has added, if the check is large.
     fn announce(&mut self, query: &Query<'_>, task: &Task) {
         let Some(record) = task.records.last() else { return };
-        let is_large = !record.plan.is_gap_search
-            && (record.end == End::Budget || record.plan.search.delays().is_some());
-        let goals = match (self.is_large, is_large) {
-            (false, false) => return,
-            (false, true) => query.tasks.iter().flat_map(|it| it.goals.clone()).collect(),
-            (true, _) => record.asked.clone(),
+        let has_used_budget = record.end == End::Budget;
+        let is_bounded = record.plan.search.delays().is_some();
+        // A gap search (it adds missed heartbeats and a restarted node's check of its disk) says
+        // nothing about the size, because small checks have such searches too.
+        let shows_large_check = !record.plan.is_gap_search && (has_used_budget || is_bounded);
+        if !self.is_large && !shows_large_check {
+            return;
+        }
+        let goals: Vec<Goal> = if self.is_large {
+            record.asked.clone()
+        } else {
+            // This is the first announcement, so it also covers the goals that were decided before.
+            query.tasks.iter().flat_map(|any_task| any_task.goals.clone()).collect()
         };
         self.is_large = true;
-        if let (Some(tell), Some(delays)) = (&mut self.bounds, record.plan.search.delays()) {
-            let runs = Runs::UpTo(delays);
-            let is_new =
-                |it: &&Goal| matches!(it, Goal::Violation(_)) && query.cleared(task, **it) == runs;
-            let properties =
-                Vec::from_iter(record.cleared.iter().filter(is_new).map(|it| it.flag()));
-            if !properties.is_empty() {
-                let placement = task.model.placement();
-                let (delays_without_heartbeats, small_change) = (None, None);
-                tell(
-                    &properties,
-                    &Cleared { placement, runs, delays_without_heartbeats, small_change },
-                );
+        self.announce_bound(query, task, record);
+        for goal in goals {
+            self.announce_goal(query, task, record, goal);
+        }
+    }
+
+    /// If `record` is of a search with a bound on delays, announces the properties that are now
+    /// known to have no violation up to exactly that bound, in the placement of `task`.
+    fn announce_bound(&mut self, query: &Query<'_>, task: &Task, record: &Record) {
+        let Some(on_bound) = &mut self.bounds else { return };
+        let Some(delays) = record.plan.search.delays() else { return };
+        let runs = Runs::UpTo(delays);
+        let mut properties: Vec<Property> = Vec::new();
+        for &goal in &record.cleared {
+            if let Goal::Violation(property) = goal
+                && query.cleared(task, goal) == runs
+            {
+                properties.push(property);
             }
         }
-        for goal in goals {
-            let method = query.verdict(goal).1;
-            let is_further =
-                || record.cleared.contains(&goal) && query.cleared(task, goal) != Runs::None;
-            if let (Goal::User { .. }, Some(tell)) = (goal, &mut self.findings)
-                && !self.announced.contains(&goal)
-                && (method.is_some() || is_further())
-            {
-                tell(&query.user_finding(goal));
-            }
-            let Some(method) = method.filter(|_| !self.announced.contains(&goal)) else { continue };
-            self.announced.push(goal);
-            if let (Goal::Violation(_), Some(tell)) = (goal, &mut self.verdicts) {
-                tell(&query.judgement(goal), method);
-            }
+        if properties.is_empty() {
+            return;
+        }
+        let placement = task.model.placement();
+        let cleared =
+            Cleared { placement, runs, delays_without_heartbeats: None, small_change: None };
+        on_bound(&properties, &cleared);
+    }
+
+    /// Announces the verdict on `goal` once, when it is final. For a property that a user has
+    /// written in Rust, it also announces progress: the search of `record` has ruled the goal out
+    /// in some set of runs.
+    fn announce_goal(&mut self, query: &Query<'_>, task: &Task, record: &Record, goal: Goal) {
+        let (_, deciding_method) = query.verdict(goal);
+        if self.announced.contains(&goal) {
+            return;
+        }
+        let has_progressed =
+            || record.cleared.contains(&goal) && query.cleared(task, goal) != Runs::None;
+        if let (Goal::User { .. }, Some(on_finding)) = (goal, &mut self.findings)
+            && (deciding_method.is_some() || has_progressed())
+        {
+            on_finding(&query.user_finding(goal));
+        }
+        // An inconclusive verdict has no method, and a later search may still change it.
+        let Some(method) = deciding_method else { return };
+        self.announced.push(goal);
+        if let (Goal::Violation(_), Some(on_verdict)) = (goal, &mut self.verdicts) {
+            on_verdict(&query.judgement(goal), method);
         }
     }
 }

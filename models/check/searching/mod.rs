@@ -1,15 +1,19 @@
-//! Runs the searches that `planning/` asks for, and makes a report of their records. The head of
-//! `check/mod.rs` defines the terms.
+//! Executes the searches that `planning/` asks for, and makes a report of their records. The head
+//! of `check/mod.rs` defines the terms.
 //!
 //! | file | job |
 //! |---|---|
-//! | `rounds.rs` | the loop over all rounds and tasks |
+//! | `rounds.rs` | the loop that gives each task its searches, with growing budgets of states |
 //! | `decide.rs` | the same loop for one model that the caller has built |
-//! | `searches.rs`, `actors.rs`, `reach.rs`, `small_change.rs`, `other_runs.rs` | each runs one kind of search |
-//! | `premise.rs` | adds a task for a property that some step has violated, although nobody asked for it |
-//! | `caches.rs` | keeps the cached steps of the placement that is being searched |
+//! | `searches.rs` | executes one search of the cluster model or of an abstraction |
+//! | `actors.rs` | executes one search of the Stateright actors |
+//! | `reach.rs` | searches for an example run that uses given protocol mechanisms |
+//! | `small_change.rs` | searches a layout change with one delay and no faults |
+//! | `other_runs.rs` | replays the run that was found for one goal against the other goals |
+//! | `premise.rs` | reports violations of three properties that are checked even if not listed |
+//! | `caches.rs` | keeps the computed node steps of the placement that is being searched |
 //! | `shorten.rs` | removes needless steps from a counterexample |
-//! | `summary.rs`, `outcomes.rs`, `user_goals.rs` | convert the records to the results of a report |
+//! | `summary.rs`, `outcomes.rs`, `user_goals.rs` | convert the records to a report's results |
 //! | `early.rs` | announces results while the check goes on |
 //! | `follow_ups.rs` | short searches after the verdicts, which add remarks to them |
 

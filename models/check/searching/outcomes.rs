@@ -1,5 +1,9 @@
-//! The results for the lines of `[outcomes]`, and the list of all outcomes. An outcome is searched
-//! like a violation of a property. So a "never" has the same kinds of bounds and gaps as a "holds".
+//! The results for the lines of `[outcomes]`, and the list of all outcomes. An outcome is a
+//! combination of answers that the clients get.
+//!
+//! An outcome is searched like a violation of a property. So the verdict that an outcome never
+//! happens has the same limits as the verdict that a property holds: it may have a bound on delays,
+//! and may leave out behaviours of real nodes, such as missed heartbeats.
 
 use crate::check::planning::goal::Goal;
 use crate::check::planning::placed_models::PlacedModels;
@@ -29,7 +33,7 @@ pub struct OutcomeVerdict {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct OutcomeList {
-    /// Each of these happens in some run, and has the answers to all requests.
+    /// The outcomes that were found. Each happens in some run, and has the answers to all requests.
     pub outcomes: BTreeSet<ClientOutcome>,
     /// False if a limit stopped the search for a further outcome, or if it left out placements.
     pub is_complete: bool,
@@ -41,8 +45,9 @@ pub struct OutcomeList {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct OutcomeSearch {
-    /// The report on this search. Its bounds, gaps and counts are those of the outcome. Its only
-    /// verdict is filed under `linearizable`, because [`Report`] has no other place for an outcome.
+    /// The report on this search. Its bounds on delays, its counts and its list of behaviours that
+    /// were not searched all refer to the outcome. Its only verdict is filed under `linearizable`,
+    /// because [`Report`] has no other place for an outcome.
     #[doc(hidden)]
     pub report: Report,
 }
@@ -53,14 +58,15 @@ impl OutcomeSearch {
         self.report.method(self.report.judgements[0].property)
     }
 
-    /// Returns the runs that do not have the outcome, as [`Report::cleared`] does for a property.
+    /// Returns, for each placement of the keys, the set of runs that was searched without finding
+    /// the outcome. [`Report::cleared`] does the same for a property.
     pub fn cleared(&self) -> Vec<crate::check::Cleared> {
         self.report.cleared(self.report.judgements[0].property)
     }
 }
 
 impl OutcomeVerdict {
-    /// `possible`, `never` or `inconclusive`.
+    /// The name of the verdict in reports: `possible`, `never` or `inconclusive`.
     pub fn name(&self) -> &'static str {
         match self.finding.status {
             Status::Reached => "possible",
@@ -69,19 +75,21 @@ impl OutcomeVerdict {
         }
     }
 
-    /// Whether the verdict is the expected one.
+    /// Whether the verdict is the one that the line of `[outcomes]` expects.
     pub fn outcome(&self) -> Outcome {
-        match self.finding.status {
-            Status::Inconclusive => Outcome::Inconclusive,
-            _ if [self.name(), OPEN].contains(&self.claim.expected()) => Outcome::AsExpected,
-            _ => Outcome::Different,
+        if matches!(self.finding.status, Status::Inconclusive) {
+            return Outcome::Inconclusive;
         }
+        let expected = self.claim.expected();
+        // `OPEN` is the `?` with which a line asks without expecting a particular verdict.
+        let is_as_expected = expected == self.name() || expected == OPEN;
+        if is_as_expected { Outcome::AsExpected } else { Outcome::Different }
     }
 }
 
 impl Query<'_> {
-    /// Returns the result for the outcome `sought`, which the models of `placed` seek, and the
-    /// report on its searches.
+    /// Returns the result for the outcome `sought`, and the report on its searches. `placed` has
+    /// the models that have looked for this outcome, one for each placement of the keys.
     pub(crate) fn outcome(
         &self,
         placed: &PlacedModels,
@@ -90,19 +98,28 @@ impl Query<'_> {
         let goal = Goal::Outcome(sought);
         let (status, trace) = match self.runs(goal).next() {
             Some((run, method)) => {
+                // The run's model asks only for this outcome. The trace gets a model with all the
+                // properties and outcomes of the user's scenario.
                 let scenario = run.model.scenario().clone().asking_as(self.scenario);
-                let mut trace = Trace::new(&model_like(&run.model, &scenario)?, None, &run.actions);
+                let model = model_like(&run.model, &scenario)?;
+                let violated_property = None;
+                let mut trace = Trace::new(&model, violated_property, &run.actions);
+                // Only a search of the full model is sure to find a shortest run.
                 trace.may_be_longer = method != Method::Exhaustive;
                 (Status::Reached, Some(trace))
             }
-            None if self.verdict(goal).0 == Verdict::Holds => (Status::Unreachable, None),
-            None => (Status::Inconclusive, None),
+            None => {
+                // For an outcome, `Holds` means that no run has it.
+                let (verdict, _) = self.verdict(goal);
+                let never_happens = verdict == Verdict::Holds;
+                let status = if never_happens { Status::Unreachable } else { Status::Inconclusive };
+                (status, None)
+            }
         };
         let search = OutcomeSearch { report: self.report(placed) };
-        Ok((
-            Finding { name: goal.name(self.scenario), status, trace, cleared: search.cleared() },
-            search,
-        ))
+        let name = goal.name(self.scenario);
+        let finding = Finding { name, status, trace, cleared: search.cleared() };
+        Ok((finding, search))
     }
 }
 

@@ -1,12 +1,18 @@
-//! Reports violations of three properties that searches check at each step, even if the scenario does
-//! not list them. `only-merges` says that a node never drops data from a copy; pruning messages is
-//! sound only if that is true. `refines` says that the protocol code follows the proved model; the
-//! theorems in `models/proofs/` apply to the code only if that is true. `no-false-failure` says that
-//! a refused put has no effect; the client library sends such a put again.
+//! Reports violations of three properties that searches check at each step, even if the scenario
+//! does not list them. They are called *premises*, because other results rely on them:
+//!
+//! - `only-merges` says that a node never drops data from a copy. The model may remove messages
+//!   that seem to have no effect only if that is true.
+//! - `refines` says that the protocol code follows the abstract model of the proofs. The theorems
+//!   in `models/proofs/` apply to the code only if that is true.
+//! - `no-false-failure` says that a refused put has no effect. The client library sends such a put
+//!   again.
+//!
+//! This file also sums up how far a check has confirmed `refines`, and withdraws the results of the
+//! abstractions if a step violates it.
 
 use crate::check::planning::goal::Goal;
 use crate::check::planning::query::{GoalGroup, Query, Task};
-use crate::check::planning::record::Record;
 use crate::check::{Method, Report};
 use crate::cluster_model::DEVIATED;
 use crate::cluster_model::internal::{
@@ -33,8 +39,8 @@ pub enum Refinement {
     /// Refinement was not checked, because the nodes run a deliberate bug or a user's variant of
     /// the protocol. Such nodes are expected to differ from the proved model.
     OtherProtocol,
-    /// The proved model allows the steps that led to this many states. The scenario has other
-    /// steps, because no search of the full model came to its end.
+    /// The proved model allows the steps that led to this many states. The scenario has further
+    /// steps that were not compared, because no search of the full model came to its end.
     Partial(u64),
     /// No search has taken a step.
     NotChecked,
@@ -44,73 +50,107 @@ impl Report {
     /// Returns whether the abstract model of the proofs (`docs/proofs.md`) allows all explored
     /// steps.
     pub fn refinement(&self) -> Refinement {
-        let is_complete = |&(property, method): &(Property, Method)| {
-            let is_watched = property == Property::Refines || self.model.watches_refinement();
-            is_watched && method == Method::Exhaustive && self.holds(property)
-        };
-        match (uncompared(self.model.scenario()), self.finding(Property::Refines.name())) {
-            (_, Some(asked)) if asked.trace.is_some() => Refinement::Refuted,
-            _ if self.marks().has(DEVIATED) => Refinement::Refuted,
-            (Some(outside), _) => Refinement::Outside(outside),
-            (_, None) if !self.model.watches_refinement() => Refinement::OtherProtocol,
-            _ if self.methods.iter().any(is_complete) => Refinement::Holds,
-            (_, None) if self.passes().any(|group| group.progress.unique > 1) => {
-                Refinement::Partial(self.unique())
-            }
-            _ if self.method(Property::Refines) == Some(Method::Bounded) => {
-                Refinement::Partial(self.unique())
-            }
-            _ => Refinement::NotChecked,
+        let unsupported_feature = uncompared(self.model.scenario());
+        // The report has a finding for `refines` if the scenario lists that property, or if a step
+        // has violated it. Without a finding, the searches may still have compared their steps with
+        // the proved model: `watches_refinement` says whether they do.
+        let finding = self.finding(Property::Refines.name());
+        let has_finding = finding.is_some();
+        let has_counterexample = finding.is_some_and(|refines| refines.trace.is_some());
+        if has_counterexample || self.marks().has(DEVIATED) {
+            return Refinement::Refuted;
         }
+        if let Some(feature) = unsupported_feature {
+            return Refinement::Outside(feature);
+        }
+        if !has_finding && !self.model.watches_refinement() {
+            return Refinement::OtherProtocol;
+        }
+        // An exhaustive search for a property that holds has taken every step of the scenario.
+        let has_compared_all_steps = |&(property, method): &(Property, Method)| {
+            let compares_steps = property == Property::Refines || self.model.watches_refinement();
+            compares_steps && method == Method::Exhaustive && self.holds(property)
+        };
+        if self.methods.iter().any(has_compared_all_steps) {
+            return Refinement::Holds;
+        }
+        // A search has taken a step if it has visited more than the initial state.
+        let has_watched_some_steps =
+            !has_finding && self.passes().any(|search| search.progress.unique > 1);
+        if has_watched_some_steps || self.method(Property::Refines) == Some(Method::Bounded) {
+            return Refinement::Partial(self.unique());
+        }
+        Refinement::NotChecked
     }
 }
 
 impl Query<'_> {
-    /// Returns the number of steps in which the finished searches have compared the shipped code
-    /// with the proved model. Returns `None` if no step was compared, or if anything shows that the
-    /// theorems do not apply to this code.
+    /// Returns the number of steps in which the finished searches have compared the unchanged
+    /// protocol code with the abstract model of the proofs. Returns `None` if no step was compared,
+    /// or if anything shows that the theorems do not apply to this code.
     pub(crate) fn followed_steps(&self) -> Option<u64> {
-        let mut steps = 0;
+        let mut steps: u64 = 0;
         for task in &self.tasks {
             if !task.model.variant().is_shipped() || self.contradicts_the_proof(task) {
                 return None;
             }
-            let compares = |it: &&Record| {
-                let is_asked = it.asked.contains(&Goal::Violation(Property::Refines));
-                // The steps of an abstraction do not count, because many of them run no protocol
-                // code.
-                !it.plan.search.is_abstract() && (is_asked || task.model.watches_refinement())
-            };
-            let taken = |it: &Record| it.counts.progress.generated;
-            steps += task.counted().filter(compares).map(taken).sum::<u64>();
+            for record in task.counted() {
+                // The steps of an abstraction do not count, because many of them execute no
+                // protocol code.
+                if record.plan.search.is_abstract() {
+                    continue;
+                }
+                let checks_refines = record.asked.contains(&Goal::Violation(Property::Refines));
+                if checks_refines || task.model.watches_refinement() {
+                    steps += record.counts.progress.generated;
+                }
+            }
         }
-        (steps > 0).then_some(steps)
+        if steps > 0 { Some(steps) } else { None }
     }
 
+    /// Whether `task` has seen a step or a run that is impossible if the theorems apply to the
+    /// protocol code.
     fn contradicts_the_proof(&self, task: &Task) -> bool {
-        let is_forbidden = |goal| match goal {
+        // The coverage flags of the task say which of the three always-checked properties a step
+        // has violated: `refines`, `no-false-failure` or `only-merges`, in this order.
+        let marks = task.marks();
+        let exists_for_violation = matches!(task.group, GoalGroup::Premise(_));
+        if exists_for_violation
+            || marks.has(DEVIATED)
+            || marks.has(FALSE_REFUSAL)
+            || Space::is_broken(&task.model, marks)
+        {
+            return true;
+        }
+        let is_ruled_out_by_proof = |goal: Goal| match goal {
+            // The proofs rely on these two properties in every scenario.
             Goal::Violation(Property::Refines | Property::OnlyMerges) => true,
+            // Any other property counts only if a theorem implies it in this scenario.
             Goal::Violation(property) | Goal::Lemma(property) => {
                 theorems_for(self.scenario, property).is_some()
             }
             _ => false,
         };
-        let marks = task.marks();
-        matches!(task.group, GoalGroup::Premise(_))
-            || marks.has(DEVIATED)
-            || marks.has(FALSE_REFUSAL)
-            || Space::is_broken(&task.model, marks)
-            || task.records.iter().flat_map(|it| &it.runs).any(|run| is_forbidden(run.goal))
-            // If the check reports premises, `add_premises` has already tested the steps of the
-            // setup.
-            || (!self.reports_premises && task.model.deviates_in_setup())
+        let mut found_runs = task.records.iter().flat_map(|record| &record.runs);
+        if found_runs.any(|run| is_ruled_out_by_proof(run.goal)) {
+            return true;
+        }
+        // The steps of the scenario's `setup` must follow the proved model too. If
+        // `reports_premises` is set, `add_premises` has already tested them.
+        !self.reports_premises && task.model.deviates_in_setup()
     }
 
-    /// Discards the goals that an abstraction has cleared, if some step has left the proved model.
-    /// The abstractions test only a part of their premises, and rely on that model for the rest.
+    /// If some step has violated `refines`, discards each result in which an abstraction has shown
+    /// that a goal has no run.
+    ///
+    /// An abstraction relies on assumptions about the protocol code, and tests only some of them.
+    /// The others are true only if the code follows the proved model, which is what `refines` says.
     pub(crate) fn withdraw_abstractions(&mut self) {
-        let deviates = |task: &Task| task.marks().has(DEVIATED);
-        if !self.is_found(Goal::Violation(Property::Refines)) && !self.tasks.iter().any(deviates) {
+        let has_deviating_step = |task: &Task| task.marks().has(DEVIATED);
+        let violates_refines = self.is_found(Goal::Violation(Property::Refines))
+            || self.tasks.iter().any(has_deviating_step);
+        if !violates_refines {
             return;
         }
         for record in self.tasks.iter_mut().flat_map(|task| &mut task.records) {
@@ -121,31 +161,41 @@ impl Query<'_> {
         }
     }
 
-    /// Adds a task for each premise that the task `index` has seen violated, and returns their indexes.
+    /// Adds a task for each of `only-merges`, `refines` and `no-false-failure` that a step of the
+    /// task `index` has violated, unless some task already checks that property. The new task
+    /// searches for a counterexample. Returns the indexes of the new tasks.
     pub(crate) fn add_premises(&mut self, index: usize) -> std::ops::Range<usize> {
-        let (task, known) = (&self.tasks[index], self.tasks.len());
-        let (model, marks) = (task.model.clone(), task.marks());
-        let deviates =
-            marks.has(DEVIATED) || (task.records.len() == 1 && model.deviates_in_setup());
+        let first_new_index = self.tasks.len();
+        let task = &self.tasks[index];
+        let model = task.model.clone();
+        let marks = task.marks();
+        // No search takes the steps of the scenario's `setup`, so test them here, once per task.
+        let is_after_first_search = task.records.len() == 1;
+        let deviates = marks.has(DEVIATED) || (is_after_first_search && model.deviates_in_setup());
         let refuses_falsely = marks.has(FALSE_REFUSAL) && !may_refuse_falsely(model.scenario());
+        let drops_data = Space::is_broken(&model, marks);
         for (property, is_violated) in [
-            (Property::OnlyMerges, Space::is_broken(&model, marks)),
+            (Property::OnlyMerges, drops_data),
             (Property::Refines, deviates),
             (Property::NoFalseFailure, refuses_falsely),
         ] {
-            if is_violated
+            let needs_task = is_violated
                 && self.reports_premises
-                && self.tasks_for(Goal::Violation(property)).next().is_none()
-            {
-                let scenario = model.scenario().clone().asking_as(self.scenario);
-                let asking = varied_model_for(&scenario, model.variant().clone(), Some(property));
-                self.tasks.extend(asking.map(|it| Task {
-                    group: GoalGroup::Premise(property),
-                    ..Task::new(judging_only_refusals(it), &[property])
-                }));
+                && self.tasks_for(Goal::Violation(property)).next().is_none();
+            if !needs_task {
+                continue;
+            }
+            // Build a model of the same placement that also evaluates `property`.
+            let scenario = model.scenario().clone().asking_as(self.scenario);
+            let built = varied_model_for(&scenario, model.variant().clone(), Some(property));
+            if let Ok(new_model) = built {
+                // Of `no-false-failure`, check only that a refused put is not stored. Other
+                // failures are not errors, because the scenario does not list that property.
+                let new_task = Task::new(judging_only_refusals(new_model), &[property]);
+                self.tasks.push(Task { group: GoalGroup::Premise(property), ..new_task });
             }
         }
-        known..self.tasks.len()
+        first_new_index..self.tasks.len()
     }
 }
 
