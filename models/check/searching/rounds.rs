@@ -1,5 +1,11 @@
-//! The loop of a check. In each round, each task runs the searches that the schedule gives it, and
-//! adds their records.
+//! The main loop of a check, and the share of the user's limits that each search gets.
+//!
+//! The loop goes through rounds with growing budgets of states. A task is a group of goals in one
+//! placement of the keys. In each round, each task executes the searches that the schedule chooses
+//! for it, and stores a record of the results of each search.
+//!
+//! After one of the first two rounds, the loop adds tasks for *lemmas*. A lemma is a property that,
+//! if it holds, shows that a line of the scenario's `[outcomes]` can never happen.
 
 use super::caches::Caches;
 use super::searches::Searcher;
@@ -22,11 +28,11 @@ use crate::scenario::{Property, Sought};
 use crate::search::{Limits, Progress, Stopped};
 use std::collections::VecDeque;
 
-/// A moment at which the caller can report what is known.
+/// A moment at which the caller of the loop can report what the check knows so far.
 pub(crate) enum Event<'t> {
-    /// A search of this task has ended, and has left its record.
+    /// A search of this task has ended, and the task now has the record of its results.
     Searched(&'t Task),
-    /// A search has reported its progress, and has no record yet.
+    /// A search has reported its progress. It has not ended, so its results are not recorded yet.
     Searching,
 }
 
@@ -34,36 +40,34 @@ pub(crate) enum Event<'t> {
 pub(crate) struct Callbacks<'a> {
     /// Receives the counts so far, and returns false to interrupt the check.
     pub(crate) progress: &'a mut dyn FnMut(&Progress) -> bool,
-    /// Searches the full model, if the caller has chosen another engine.
+    /// Searches the full model in place of our breadth-first engine, if the caller has chosen
+    /// another engine.
     pub(crate) engine: Option<&'a mut OtherEngine<'a>>,
     /// Receives the query after each event, so that the caller can print early results.
     pub(crate) observe: &'a mut dyn FnMut(&Query<'_>, Event<'_>),
 }
 
 impl Query<'_> {
-    /// Runs the loop for a query that writes no file, and therefore cannot fail.
+    /// Executes all searches of a query that keeps its states in memory. Such a query writes no
+    /// file, and therefore cannot fail.
     pub(crate) fn answer(&mut self, progress: &mut dyn FnMut(&Progress) -> bool) {
         let callbacks = Callbacks { progress, engine: None, observe: &mut |_, _| () };
         self.run(callbacks).expect("a search in memory cannot fail");
     }
 
-    /// Runs all rounds, or stops earlier if the query has what it wants.
+    /// Executes the searches of all rounds. Returns earlier if a quick check has used up its fixed
+    /// amount of work, or if the caller wants only one run and that run is found.
     pub(crate) fn run(&mut self, mut calls: Callbacks<'_>) -> Result<(), CheckError> {
         let mut caches = Caches::default();
         let rounds = self.rounds();
-        let before_lemmas = if self.prefers_lemmas() { rounds[0] } else { rounds[1] };
-        // The queue has each remaining round, with the index of the first task that takes part in
-        // it. Tasks for lemmas are added later, and must make up for the first rounds.
-        let mut remaining = VecDeque::from_iter(rounds.iter().map(|round| (*round, 0)));
-        while let Some((round, first)) = remaining.pop_front() {
-            let mut queue = VecDeque::from_iter(first..self.tasks.len());
-            let is_last = round.0 == Phase::Last || self.storage == Storage::OtherEngine;
-            if is_last && self.aim != Aim::FirstRun {
-                // The main goal group goes last. The other groups usually end early, and it then
-                // gets the time that they have not used.
-                queue.make_contiguous().sort_by_key(|it| self.tasks[*it].group == GoalGroup::Main);
-            }
-            while let Some(index) = queue.pop_front() {
+        // Lemmas are properties that rule out lines of `[outcomes]`. Their tasks are added after
+        // this round.
+        let round_before_lemmas = if self.prefers_lemmas() { rounds[0] } else { rounds[1] };
+        // Each entry is a round, with the index of the first task that takes part in that round.
+        let mut remaining_rounds = VecDeque::from_iter(rounds.iter().map(|round| (*round, 0)));
+        while let Some((round, first_task)) = remaining_rounds.pop_front() {
+            let mut waiting_tasks = self.task_order(round, first_task);
+            while let Some(index) = waiting_tasks.pop_front() {
                 while let Some(next) = self.next(&self.tasks[index], round) {
                     if self.is_quick && self.has_spent_quick_effort() {
                         return Ok(());
@@ -73,28 +77,53 @@ impl Query<'_> {
                     if self.aim == Aim::FirstRun && self.has_final_run(&self.tasks[index], round) {
                         return Ok(());
                     }
-                    self.add_premises(index).for_each(|new| queue.push_front(new));
+                    // The search may have seen a step that violates an assumption about the
+                    // protocol code. A new task then seeks a counterexample to that assumption,
+                    // before the other waiting tasks. If the step violates `refines`, the results
+                    // of the abstractions are no longer valid.
+                    for new_task in self.add_premises(index) {
+                        waiting_tasks.push_front(new_task);
+                    }
                     self.withdraw_abstractions();
                     (calls.observe)(self, Event::Searched(&self.tasks[index]));
                 }
             }
-            if round == before_lemmas
+            if round == round_before_lemmas
                 && let Some(placed) = self.lemma_placements.take()
             {
-                remaining.push_front((rounds[1], self.tasks.len()));
-                remaining.push_front((rounds[0], self.tasks.len()));
+                // Before the other tasks go on, the new tasks alone go through the first two
+                // rounds.
+                let first_new_task = self.tasks.len();
+                remaining_rounds.push_front((rounds[1], first_new_task));
+                remaining_rounds.push_front((rounds[0], first_new_task));
                 self.ask_lemmas(&placed)?;
             }
         }
         Ok(())
     }
 
-    /// Whether the lemmas begin right after the opening, and not one round later.
+    /// Returns the indexes of the tasks from `first_task` on, in the order in which they search in
+    /// a round.
+    fn task_order(&self, (phase, _): Round, first_task: usize) -> VecDeque<usize> {
+        let mut indexes = Vec::from_iter(first_task..self.tasks.len());
+        let may_use_all_time = phase == Phase::Last || self.storage == Storage::OtherEngine;
+        if may_use_all_time && self.aim != Aim::FirstRun {
+            // Move the tasks for the scenario's main properties to the end (`false` sorts before
+            // `true`). The other tasks usually end early, and the main tasks then get the unused
+            // time.
+            indexes.sort_by_key(|index| self.tasks[*index].group == GoalGroup::Main);
+        }
+        VecDeque::from(indexes)
+    }
+
+    /// Whether the searches for lemmas begin right after the first, short round, and not one round
+    /// later. A lemma is a property that, if it holds, rules out a line of `[outcomes]`.
     ///
     /// The direct search for an outcome is usually fast, because it drops each run as soon as an
-    /// answer differs. But it needs gap searches in each placement. So the lemma `regular` is
-    /// faster if there are several placements, and if its coarse form applies and will probably
-    /// hold.
+    /// answer differs. But it needs further searches with missed heartbeats in each placement of
+    /// the keys. The coarse abstraction, which follows one request at a time, already includes
+    /// missed heartbeats. So the lemma `regular` is faster if there are several placements, if that
+    /// abstraction applies, and if a theorem suggests that `regular` will hold.
     fn prefers_lemmas(&self) -> bool {
         let Some(placed) = &self.lemma_placements else { return false };
         placed.models.len() > 1
@@ -104,22 +133,24 @@ impl Query<'_> {
             && coarse_form(&placed.models[0], Property::Regular).is_some()
     }
 
-    /// Adds a task in each placement for each property that rules out an open line of `[outcomes]`.
+    /// For each undecided line of `[outcomes]`, looks for a lemma: a property that, if it holds,
+    /// rules out that line. Adds a task for each such property in each placement of the keys.
     fn ask_lemmas(&mut self, placed: &PlacedModels) -> Result<(), ModelError> {
         for (line, claim) in self.scenario.outcomes().iter().enumerate() {
-            let is_open = self.verdict(Goal::Outcome(Sought::Line(line))).1.is_none();
-            if !is_open || self.deadline.met().is_some() {
+            let (_, decided_by) = self.verdict(Goal::Outcome(Sought::Line(line)));
+            if decided_by.is_some() || self.deadline.met().is_some() {
                 continue;
             }
             let Some(property) = ruling_out(self.scenario, &claim.outcome) else { continue };
             self.lemmas.push((Sought::Line(line), property));
-            let (group, goal) = (GoalGroup::Lemma(property), Goal::Lemma(property));
+            // An earlier line may have added the tasks for the same property.
+            let group = GoalGroup::Lemma(property);
             if self.tasks_in(group).next().is_some() {
                 continue;
             }
-            for (place, model) in placed.asking(property)?.in_order().into_iter().enumerate() {
-                let task = Task::with_goals(group, model.clone(), vec![goal]);
-                self.tasks.push(Task { is_later_placement: place > 0, ..task });
+            for (index, model) in placed.asking(property)?.in_order().into_iter().enumerate() {
+                let task = Task::with_goals(group, model.clone(), vec![Goal::Lemma(property)]);
+                self.tasks.push(Task { is_later_placement: index > 0, ..task });
             }
         }
         Ok(())
@@ -127,13 +158,21 @@ impl Query<'_> {
 
     /// Whether `task` has found a run, and the schedule wants no search for a shorter one.
     fn has_final_run(&self, task: &Task, round: Round) -> bool {
-        !matches!(task.group, GoalGroup::Lemma(_))
-            && task.records.iter().any(|it| !it.runs.is_empty())
-            && !self.next(task, round).is_some_and(|(_, goals)| self.is_found(goals[0]))
+        // The user has not asked about a lemma (a helper property that rules out an outcome), so a
+        // counterexample to a lemma is not a result.
+        let is_lemma = matches!(task.group, GoalGroup::Lemma(_));
+        let has_run = task.records.iter().any(|record| !record.runs.is_empty());
+        if is_lemma || !has_run {
+            return false;
+        }
+        // A further search for a goal that already has a run can only seek a shorter run.
+        let next_search = self.next(task, round);
+        let seeks_shorter_run = next_search.is_some_and(|(_, goals)| self.is_found(goals[0]));
+        !seeks_shorter_run
     }
 
-    /// Runs the search `plan` for these goals of `task`, within the limits that are left, and
-    /// returns its record.
+    /// Executes the search `plan` for these `goals` of `task`, within the limits that are left.
+    /// Returns the record of its results.
     fn search(
         &self,
         task: &Task,
@@ -143,29 +182,37 @@ impl Query<'_> {
     ) -> Result<Record, CheckError> {
         let began = Instant::now();
         let mut record = Record::new(self.records().count(), plan, goals);
-        let before = self.counts_beside(task, plan.search);
-        let deadline = Deadline::start(self.limits(task, plan, before.unique));
-        let is_other = plan.search == Search::Full
+        let other_counts = self.counts_beside(task, plan.search);
+        let deadline = Deadline::start(self.limits(task, plan, other_counts.unique));
+        let uses_other_engine = plan.search == Search::Full
             && self.actors.is_none()
             && self.storage_of(task) == Storage::OtherEngine;
-        let stop = self.records().filter_map(Record::limit).find(|it| *it == Stopped::Interrupted);
-        let spent = (deadline.limits.states == Some(0)).then_some(Stopped::States);
-        let progress = &mut |now: &Progress| {
+        let reached_limit = self.reached_limit(deadline);
+        let progress = &mut |current: &Progress| {
             observe(self, Event::Searching);
-            progress(&before.and(now))
+            progress(&other_counts.and(current))
         };
         // If a limit is already reached, the search does not start. Another engine is the
-        // exception: in a search on several machines, all must enter it, or the others would wait
-        // for ever.
-        match stop.or(deadline.met()).or(spent).filter(|_| !is_other) {
-            Some(limit) => record.end = End::Limit(limit),
-            None => Searcher { query: self, task, record: &mut record, deadline, caches, progress }
-                .run(engine.as_deref_mut().filter(|_| is_other))?,
+        // exception: if it searches on several machines, each machine must start, or the other
+        // machines would wait for ever.
+        if let Some(limit) = reached_limit
+            && !uses_other_engine
+        {
+            record.end = End::Limit(limit);
+        } else {
+            let other_engine = if uses_other_engine { engine.as_deref_mut() } else { None };
+            Searcher { query: self, task, record: &mut record, deadline, caches, progress }
+                .run(other_engine)?;
         }
+        // A search that comes before a resumable search has only half of the user's time. If that
+        // half is over, the check must go on. So record that the search has merely used up a budget
+        // of as many states as it has visited.
         if record.end == End::Limit(Stopped::Time) && self.precedes_saved(task, plan) {
             record.end = End::Budget;
             record.plan.budget = record.states();
         }
+        // If the check continues a saved run, put the actions of that run before each new run. The
+        // new run then replays from the scenario's initial state.
         if let Some(past) = &self.past {
             for run in &mut record.runs {
                 run.model = from_the_start(&run.model);
@@ -175,51 +222,89 @@ impl Query<'_> {
         Ok(Record { time: began.elapsed(), ..record })
     }
 
-    /// Returns the counts of all searches of the task's goal group. Earlier attempts of `search` in
-    /// this task are left out, because the new attempt visits their states again.
-    fn counts_beside(&self, task: &Task, search: Search) -> Progress {
-        let records = self.tasks_in(task.group).flat_map(|other| {
-            other.counted().filter(move |it| !std::ptr::eq(other, task) || it.plan.search != search)
-        });
-        records.fold(Progress::default(), |sum, it| sum.and(&it.counts.progress))
+    /// Returns the limit that forbids a new search with this `deadline`, if there is one: an
+    /// earlier interruption, the time, or the number of states.
+    fn reached_limit(&self, deadline: Deadline) -> Option<Stopped> {
+        if self.records().any(|record| record.limit() == Some(Stopped::Interrupted)) {
+            return Some(Stopped::Interrupted);
+        }
+        if let Some(limit) = deadline.met() {
+            return Some(limit);
+        }
+        let has_no_states_left = deadline.limits.states == Some(0);
+        has_no_states_left.then_some(Stopped::States)
     }
 
-    /// Whether `plan` is one of the unsaved searches that a saved check runs first. A resumed check
-    /// repeats them, so they may use only half of the time.
+    /// Sums the counts of the searches for the goals of `task`, over all placements of the keys.
+    /// Earlier attempts of `search` in this task are left out, because the new attempt visits their
+    /// states again.
+    fn counts_beside(&self, task: &Task, search: Search) -> Progress {
+        let mut sum = Progress::default();
+        for task_of_group in self.tasks_in(task.group) {
+            let is_same_task = std::ptr::eq(task_of_group, task);
+            for record in task_of_group.counted() {
+                let is_earlier_attempt = is_same_task && record.plan.search == search;
+                if !is_earlier_attempt {
+                    sum = sum.and(&record.counts.progress);
+                }
+            }
+        }
+        sum
+    }
+
+    /// Whether `plan` comes before a search of the full model that saves its progress to files. The
+    /// progress of `plan` is not saved, and a resumed check repeats it. So all such searches
+    /// together may use only half of the time.
     fn precedes_saved(&self, task: &Task, plan: Plan) -> bool {
         self.storage_of(task).is_saved() && plan.search != Search::Full && !plan.is_gap_search
     }
 
-    /// Returns the part of the user's limits that this search may use. `counted` is the number of
-    /// states that other searches of its goal group have used.
-    fn limits(&self, task: &Task, plan: Plan, counted: u64) -> Limits {
+    /// Returns the part of the user's limits that the search `plan` may use. `used_states` is the
+    /// number of states that the other searches for the same group of goals have visited.
+    fn limits(&self, task: &Task, plan: Plan, used_states: u64) -> Limits {
         let mut limits = self.deadline.left();
-        let half = self.deadline.halved();
-        limits.states =
-            limits.states.filter(|_| !plan.is_gap_search).map(|it| it.saturating_sub(counted));
+        if plan.is_gap_search {
+            // This search adds runs beyond the scenario, such as those with missed heartbeats. The
+            // user's limit on states does not apply to these runs.
+            limits.states = None;
+        } else {
+            limits.states = limits.states.map(|allowed| allowed.saturating_sub(used_states));
+        }
+        let half_time = self.deadline.halved();
+        let is_unlimited_main_search =
+            plan.budget == UNLIMITED && (plan.search == Search::Full || self.actors.is_some());
         if self.precedes_saved(task, plan) {
-            limits.time = half.left().time;
-        } else if plan.budget == UNLIMITED && (plan.search == Search::Full || self.actors.is_some())
-        {
+            limits.time = half_time.left().time;
+        } else if is_unlimited_main_search {
             if self.storage_of(task).is_saved() {
-                // A saved search always gets a quarter of the time limit. Loading its files may
-                // have taken all the time, and each resumed check must make some progress.
-                limits.time = limits.time.max(half.halved().limits.time);
+                // A search that saves its progress gets at least a quarter of the time limit here.
+                // Loading its files may have taken all the time, and each resumed check must make
+                // some progress.
+                let quarter_of_time = half_time.halved().limits.time;
+                limits.time = limits.time.max(quarter_of_time);
             }
-            let waits = |it: &Task| it.group != task.group && self.is_paused(it);
-            limits = if self.tasks.iter().any(waits) { limits.halved() } else { limits };
+            // Leave half of the remaining time to the other groups of goals, if one of them still
+            // has a search to do.
+            let is_other_group_waiting =
+                self.tasks.iter().any(|other| other.group != task.group && self.is_paused(other));
+            if is_other_group_waiting {
+                limits = limits.halved();
+            }
         }
         limits
     }
 }
 
 impl Task {
-    /// Adds `record`. If it has a run for a goal, that run replaces the earlier ones, because the
-    /// schedule searches again only for a shorter run. If all minimal sets of faults are wanted,
-    /// all runs stay.
+    /// Adds the `record` of a search to this task. If the record has a run for a goal, that run
+    /// replaces the earlier runs for the goal, because the schedule searches again only for a
+    /// shorter run. If the caller wants a run for each minimal set of faults (`Aim::EveryWay`), all
+    /// runs stay.
     fn add(&mut self, record: Record, aim: Aim) {
-        for earlier in self.records.iter_mut().filter(|_| aim != Aim::EveryWay) {
-            earlier.runs.retain(|old| record.runs.iter().all(|new| new.goal != old.goal));
+        if aim != Aim::EveryWay {
+            for earlier in &mut self.records {
+                earlier.runs.retain(|old| record.runs.iter().all(|new| new.goal != old.goal));
+            }
         }
         self.records.push(record);
     }

@@ -1,5 +1,8 @@
-//! Runs one search that the schedule has planned, and fills in its record. A search visits either
-//! real runs or an abstraction.
+//! Executes one search that the schedule has planned, and writes its results into a `Record`.
+//!
+//! A search visits either real runs of the model, or an abstraction: a smaller model that allows
+//! all real runs and some impossible ones. A search *clears* a goal if it visits all its runs and
+//! none of them meets the goal.
 
 use super::caches::{Caches, Extras, Space};
 use super::shorten::{confirmed, shortened};
@@ -16,18 +19,22 @@ use crate::cluster_model::internal::{
 use crate::cluster_model::{
     Abstraction, Action, Bound, Bounded, ClusterModel, Narrowed, Orders, Packed, PremiseError,
 };
-use crate::scenario::{Fault, Property};
+use crate::scenario::{Fault, FaultCounts, Property};
 use crate::search::{Exploration, Limits, Progress, Stopped, Threads};
 use std::collections::BTreeSet;
 use std::path::Path;
 
+/// The result of the search engine: its counts and its counterexamples.
 type Found = Exploration<Action>;
 
-/// The properties for which a bounded search has visited all its runs. It is `None` for other
-/// searches, which end for all properties at once.
+/// The properties for which a search with a bound on delays has visited all its runs. Such a search
+/// can end for one property and hit a limit for another. Other searches have `None` here.
 type Ended = Option<Vec<Property>>;
 
-/// Everything that one search needs. Its results go into `record`.
+/// Says that a search is treated as ending, or as hitting a limit, for all its properties at once.
+const SAME_END_FOR_ALL: Ended = None;
+
+/// The inputs of one search, and the `record` into which the search writes its results.
 pub(crate) struct Searcher<'a> {
     pub(crate) query: &'a Query<'a>,
     pub(crate) task: &'a Task,
@@ -38,11 +45,12 @@ pub(crate) struct Searcher<'a> {
 }
 
 impl<'a> Searcher<'a> {
-    /// Runs the search. If `engine` is given, it searches the full model in place of our own
-    /// engine.
+    /// Executes the planned search. If `engine` is given, that function searches the full model in
+    /// place of our own engine.
     pub(crate) fn run(mut self, engine: Option<&mut OtherEngine<'_>>) -> Result<(), CheckError> {
         let model = &self.task.model;
         let search = self.record.plan.search;
+        // A search without a budget of states may need all the memory.
         if self.record.plan.budget == UNLIMITED {
             self.caches.clear();
         }
@@ -51,6 +59,9 @@ impl<'a> Searcher<'a> {
             self.example(wanted);
             return Ok(());
         }
+        // Some searches add behaviour of real nodes that the scenario leaves out: a node suspects a
+        // peer whose heartbeats it misses, and a restarted node checks its disk with its
+        // neighbours.
         let heartbeats = search.adds_heartbeats() && Gap::Heartbeats.applies(model.scenario());
         let disk_check = matches!(search, Search::Heartbeats(_)) && self.query.checks_disks;
         let extras = Extras { heartbeats, disk_check, unpruned: false };
@@ -58,17 +69,19 @@ impl<'a> Searcher<'a> {
             (Some(engine), _) => {
                 let found = engine(model, &self.flags(), self.limits(), self.progress)?;
                 self.count(&found);
-                self.conclude(model, &found, None);
+                self.conclude(model, &found, SAME_END_FOR_ALL);
             }
             (None, Search::Coarse(_) | Search::Abstraction) => self.abstraction(),
             (None, Search::SmallChange) => self.small_change(),
+            // All remaining searches visit real runs, either on Stateright actors or on our model.
             #[cfg(feature = "stateright")]
             (None, _) if self.query.runs_actors(self.task, search) => self.actors(extras),
             (None, _) => self.concrete(extras)?,
         }
         if heartbeats {
-            // A mechanism of `reaches` must occur in the scenario as it is written, so those that
-            // this wider search has seen do not count. Only its violated premises are kept.
+            // A mechanism that the scenario lists in `reaches` must occur without the added missed
+            // heartbeats. So forget which mechanisms this search has seen. Keep only the bits that
+            // report a violated assumption about the protocol code.
             self.record.counts.marks = premise_marks(self.record.counts.marks);
         }
         if matches!(self.record.end, End::MovesToDisk | End::Limit(Stopped::Memory)) {
@@ -77,50 +90,60 @@ impl<'a> Searcher<'a> {
         Ok(())
     }
 
-    /// Runs a search of real runs, and records its results.
+    /// Searches real runs of the model, as opposed to an abstraction, and records the results.
     ///
-    /// The model normally prunes answers that come too late to have an effect. If such an answer
-    /// turns out to have one, the search runs again without pruning.
+    /// The model normally prunes (removes) answers that come too late to have an effect. If such an
+    /// answer turns out to have an effect, the search is repeated without pruning.
     fn concrete(&mut self, extras: Extras) -> Result<(), CheckError> {
         let space = self.caches.space(self.task, self.query.past.as_deref(), extras);
         let search = self.record.plan.search;
-        // The full model fills its cache with node states that no other search needs, so that cache
-        // is not kept.
-        self.caches.spaces.retain(|it| search != Search::Full || it.0 != (self.task.group, extras));
+        if search == Search::Full {
+            // A search of all runs fills its cache with node states that no other search needs, so
+            // that cache is not kept for later searches.
+            self.caches.spaces.retain(|(key, _)| *key != (self.task.group, extras));
+        }
         let model = &space.model;
         let (found, ended) = self.explore(model, &space.packed)?;
         let mut refuted = self.flags();
-        refuted.retain(|it| found.trace(*it).is_some());
-        // The search has added the check of the disk, and has found a run. Look for one without
-        // that check too, because it is easier to understand.
-        if model.scenario() != self.task.model.scenario() && !refuted.is_empty() {
+        refuted.retain(|property| found.trace(*property).is_some());
+        // The scenarios differ only if this search lets restarted nodes check their disks, which
+        // the user's scenario does not. If the search has found a counterexample, look for one
+        // without that addition too, and record it first, because it is easier to understand.
+        let has_added_disk_check = model.scenario() != self.task.model.scenario();
+        if has_added_disk_check && !refuted.is_empty() {
             let plain = self.caches.space(
                 self.task,
                 self.query.past.as_deref(),
                 Extras { disk_check: false, ..extras },
             );
-            let space = Bounded::new(&plain.packed, bound(search));
-            let found =
-                space.search_for(&refuted, self.is_every_way(), self.limits(), self.progress);
-            self.conclude(&plain.model, &found, None);
+            let bounded = Bounded::new(&plain.packed, bound(search));
+            let found_in_plain =
+                bounded.search_for(&refuted, self.is_every_way(), self.limits(), self.progress);
+            self.conclude(&plain.model, &found_in_plain, SAME_END_FOR_ALL);
         }
         self.conclude(model, &found, ended);
-        match self.has_pruned_wrongly(&space) {
-            true => self.concrete(Extras { unpruned: true, ..extras }),
-            false => Ok(()),
+        if self.has_pruned_wrongly(&space) {
+            return self.concrete(Extras { unpruned: true, ..extras });
         }
+        Ok(())
     }
 
-    /// Whether the search has cleared a goal although some pruned late answer would have changed a
-    /// node. In that case, it also withdraws the cleared goals.
+    /// Whether the search has concluded that some goal has no run, although a late answer that the
+    /// model has pruned (removed) would have changed a node. In that case, this function also
+    /// deletes those conclusions from the record.
     pub(crate) fn has_pruned_wrongly(&mut self, space: &Space) -> bool {
         let search = self.record.plan.search;
-        let claims = space.model.prunes() && (search == Search::Full || search.delays() > Some(0));
-        claims && self.broken_premise(|it| space.packed.late_answers_are_idle(it)).is_some()
+        let covers_late_answers =
+            search == Search::Full || search.delays().is_some_and(|delays| delays > 0);
+        if !space.model.prunes() || !covers_late_answers {
+            return false;
+        }
+        self.broken_premise(|resources| space.packed.late_answers_are_idle(resources)).is_some()
     }
 
-    /// Runs the engine on the set of real runs that the plan names, and records the counts. Returns
-    /// the counterexamples that it has found.
+    /// Lets the engine search the set of real runs that the plan names, and records the counts.
+    /// Returns the engine's result with its counterexamples, and the properties whose search has
+    /// ended.
     fn explore(
         &mut self,
         model: &ClusterModel,
@@ -128,147 +151,173 @@ impl<'a> Searcher<'a> {
     ) -> Result<(Found, Ended), CheckError> {
         let plan = self.record.plan;
         let task = self.task;
-        let flags = self.flags();
+        let properties = self.flags();
         let every_way = self.is_every_way();
         let limits = self.limits();
         let storage = self.query.storage_of(task);
         let disk = self.disk();
         let is_saved = plan.search == Search::Full && storage.is_saved();
-        let before = probes(whole);
-        let mut is_spent = false;
-        // Probes do not count for a search on disk. It reports its progress at moments that depend
-        // on its threads, so the result would not be reproducible.
-        let probed = || if is_saved || disk.is_some() { 0 } else { probes(whole) - before };
+        // Probes are the steps of the extra requests that test availability. They count towards the
+        // budget of states, except in a search that uses files. That search reports its progress at
+        // moments that depend on its threads, so the result would not be reproducible.
+        let probes_before = probes(whole);
+        let uses_files = is_saved || disk.is_some();
+        let new_probes = || if uses_files { 0 } else { probes(whole) - probes_before };
+        let mut is_over_budget = false;
+        // The engine calls this function with its counts, and stops if the function returns false.
         let report = &mut |now: &Progress| {
             if !(self.progress)(now) {
                 return false;
             }
-            is_spent = probed() > 0 && now.unique + probed() >= plan.budget;
-            is_spent |= !is_saved && would_take_all(plan, now, self.deadline.limits);
-            !is_spent
+            is_over_budget = new_probes() > 0 && now.unique + new_probes() >= plan.budget;
+            is_over_budget |= !is_saved && would_take_all(plan, now, self.deadline.limits);
+            !is_over_budget
         };
-        let mut all = task.model.scenario().faults.budgets;
-        all[Fault::Suspicion] = u8::MAX;
-        let part = |calls, faults| Narrowed { whole, orders: Orders::Prompt, calls, faults };
-        let candidate = |faults| {
-            let mut candidates = self.query.unconfirmed(task, self.record.asked[0]);
-            candidates.find(|one| one.faults == faults)
+        let (found, ended) = if plan.search == Search::Full {
+            let found = if is_saved {
+                storage.resume(whole, model, limits, report)?
+            } else {
+                explore((whole, disk), &properties, every_way, limits, report)
+            };
+            (whole.unpacked(found), SAME_END_FOR_ALL)
+        } else if let Some(found) =
+            search_narrowed(self.query, task, self.record, whole, &properties, limits, report)
+        {
+            (found, SAME_END_FOR_ALL)
+        } else {
+            // All remaining searches have a bound on delays or on late messages.
+            let space = Bounded::new(whole, bound(plan.search));
+            let (found, ended) = search_each(space, &properties, every_way, limits, report);
+            (found, Some(ended))
         };
-        let contacts = |faults| candidate(faults).map(|one| &one.outline[..]);
-        let steps = plan.budget;
-        let packed = match plan.search {
-            Search::Full if is_saved => Some(storage.resume(whole, model, limits, report)?),
-            Search::Full => Some(explore((whole, disk), &flags, every_way, limits, report)),
-            Search::Candidate(_, faults) => {
-                let guided = part(contacts(faults), faults.unwrap_or(all));
-                Some(guided.in_memory(&flags, false, limits, report))
-            }
-            Search::CandidateWalks(_, Some(faults)) => {
-                Some(part(None, faults).walk(&flags, steps, limits, report))
-            }
-            Search::CandidateWalks(_, None) => {
-                let withheld = candidate(None).map_or(&[][..], |one| &one.withheld);
-                let guided = (&part(contacts(None), all), withheld);
-                Some(walk_withholding(guided, &flags, steps, limits, report))
-            }
-            Search::Selected => Some(part(None, all).in_memory(&flags, every_way, limits, report)),
-            Search::Walks => Some(part(None, all).walk(&flags, steps, limits, report)),
-            _ => None,
-        };
-        let (found, ended) = match packed {
-            Some(found) => (whole.unpacked(found), None),
-            None if plan.search == Search::LastPutWalks => {
-                (walk_from_last_put(&part(None, all), &flags, steps, limits, report), None)
-            }
-            None => {
-                let space = Bounded::new(whole, bound(plan.search));
-                let (found, ended) = search_each(space, &flags, every_way, limits, report);
-                (found, Some(ended))
-            }
-        };
-        self.count(&found);
-        self.record.counts.marks = found.marks.with(violated_premises(whole));
-        // When one probe gives up, the other threads stop at arbitrary points. Record the whole
-        // budget in that case, so that the count is reproducible.
-        let has_given_up = found.stopped == Some(Stopped::StatesAhead) && probed() > 0;
-        self.record.probes = limits.states.filter(|_| has_given_up).unwrap_or_else(probed);
-        if is_spent {
+        self.count_real_runs(&found, whole, new_probes(), limits);
+        if is_over_budget {
             self.record.end = End::Budget;
         }
         Ok((found, ended))
     }
 
-    /// Records the runs in `found`, after shortening them. Also records as cleared each goal for
-    /// which the search has ended without a run.
+    /// Records the counts of a search of real runs in `packed`, and the assumptions about the
+    /// protocol code that its steps have violated. `probe_steps` is the number of steps of the
+    /// extra requests that have tested availability.
+    fn count_real_runs(
+        &mut self,
+        found: &Found,
+        packed: &Packed,
+        probe_steps: u64,
+        limits: Limits,
+    ) {
+        self.count(found);
+        self.record.counts.marks = found.marks.with(violated_premises(packed));
+        // When one test of availability hits the limit of states, the other threads stop at
+        // arbitrary points. Record that whole limit in this case, so that the count is
+        // reproducible.
+        let has_given_up = found.stopped == Some(Stopped::StatesAhead) && probe_steps > 0;
+        self.record.probes = match limits.states {
+            Some(allowed_states) if has_given_up => allowed_states,
+            _ => probe_steps,
+        };
+    }
+
+    /// Records the new counterexamples in `found`, after shortening them. Also records, in
+    /// `cleared`, each goal for which the search has visited all its runs and found none that meets
+    /// the goal.
     pub(crate) fn conclude(&mut self, model: &ClusterModel, found: &Found, ended: Ended) {
         let search = self.record.plan.search;
         let every_way = self.is_every_way();
+        let is_full_search = search == Search::Full;
         self.record.cleared.clear();
         for goal in self.record.asked.clone() {
-            let flag = goal.flag();
-            let mut is_doubtful = found.trace(flag).is_some();
-            for run in confirmed(model, flag, found, search == Search::Full) {
+            let property = goal.flag();
+            // `is_doubtful` stays true if the search has a counterexample, but a replay without the
+            // search's bound does not confirm it. For example, only the bound on delays may keep
+            // the replicas from agreeing. The search then shows nothing about the goal.
+            let mut is_doubtful = found.trace(property).is_some();
+            for run in confirmed(model, property, found, is_full_search) {
                 is_doubtful = false;
-                let spent = |run: &[Action]| {
-                    run.iter().fold(model.initial(), |state, next| model.step(&state, next)).spent
-                };
-                let faults = spent(run);
-                let mut own = self.record.runs.iter().filter(|it| it.goal == goal);
-                let is_known = own.any(|it| !every_way || it.faults.is_within(faults));
-                let is_shortest = search == Search::Full && !every_way;
-                if !is_known && (is_shortest || !self.query.is_covered(goal, faults)) {
-                    let actions = match search {
-                        Search::Full => run.to_vec(),
-                        _ => shortened(model, flag, run.into(), &|| self.deadline.met().is_none()),
-                    };
-                    let faults = spent(&actions);
-                    self.record.runs.push(Run { goal, model: model.clone(), actions, faults });
+                if !self.is_worth_recording(goal, faults_of(model, run)) {
+                    continue;
                 }
+                // The counterexamples of the full model are already shortest.
+                let actions = if is_full_search {
+                    run.to_vec()
+                } else {
+                    shortened(model, property, run.into(), &|| self.deadline.met().is_none())
+                };
+                self.record.runs.push(Run::new(goal, model, actions));
             }
-            // `is_doubtful` means that the search has a counterexample which the full model does
-            // not confirm. For example, the bound on delays may keep the replicas from agreeing.
-            // The goal is then neither refuted nor cleared.
-            let has_ended = ended.as_ref().map_or(!found.hit_limit(), |all| all.contains(&flag));
-            let is_open = every_way || self.record.runs.iter().all(|it| it.goal != goal);
+            let has_ended = match &ended {
+                Some(fully_searched) => fully_searched.contains(&property),
+                None => !found.hit_limit(),
+            };
+            // If a run for each minimal set of faults is wanted, a goal with runs is listed in
+            // `cleared` too. That entry then means that there are no further sets of faults.
+            let is_open = every_way || self.record.runs.iter().all(|run| run.goal != goal);
             if has_ended && is_open && !is_doubtful {
                 self.record.cleared.push(goal);
             }
         }
     }
 
-    /// Searches one of the two abstractions. Its counterexamples become candidates, and a goal
-    /// without one is cleared if the premises of the abstraction hold.
+    /// Whether a run that meets `goal` with these `faults` adds something to the known runs.
+    fn is_worth_recording(&self, goal: Goal, faults: FaultCounts) -> bool {
+        let every_way = self.is_every_way();
+        // Usually one run for each goal is enough. If a run for each minimal set of faults is
+        // wanted, only a run with a subset of `faults` makes the new run redundant.
+        let mut runs_of_this_search = self.record.runs.iter().filter(|run| run.goal == goal);
+        if runs_of_this_search.any(|run| !every_way || run.faults.is_within(faults)) {
+            return false;
+        }
+        // A shortest run is worth recording even if an earlier search has a run for the goal.
+        let is_shortest = self.record.plan.search == Search::Full && !every_way;
+        is_shortest || !self.query.is_covered(goal, faults)
+    }
+
+    /// Searches one of the two abstractions, which allow all real runs and some impossible ones.
+    ///
+    /// A counterexample of an abstraction may be impossible, so it is recorded only as a candidate.
+    /// A goal without a counterexample is recorded as having no run, if the protocol code meets the
+    /// assumptions on which the abstraction relies.
     fn abstraction(&mut self) {
         let task = self.task;
-        let flags = self.flags();
+        let properties = self.flags();
         let every_way = self.is_every_way();
         let search = self.record.plan.search;
-        let kept =
-            self.caches.abstractions.extract_if(.., |it| it.0 == (task.group, search)).next();
-        let space = match (kept, search) {
-            (Some((_, kept)), _) => Ok(kept),
+        // Reuse the abstraction of an earlier attempt, with its cached steps, if there is one.
+        let cache_key = (task.group, search);
+        let cached = self.caches.abstractions.extract_if(.., |(key, _)| *key == cache_key).next();
+        let built = match (cached, search) {
+            (Some((_, abstraction)), _) => Ok(abstraction),
             (None, Search::Coarse(puts)) => coarse(&task.model, puts),
             (None, _) => Abstraction::of(&task.model),
         };
-        let mut space = match space {
+        let mut space = match built {
             Ok(abstraction) => abstraction,
-            Err(why) => return self.record.doubt = Some(why.into()),
+            // The abstraction does not apply to this scenario.
+            Err(reason) => {
+                self.record.doubt = Some(reason.into());
+                return;
+            }
         };
         self.caches.gossip.lend_to(&mut space);
-        space.judge_only(&flags);
-        let asked = BTreeSet::from_iter(flags.into_iter().map(Abstraction::stand_in));
-        let asked = Vec::from_iter(asked);
+        space.judge_only(&properties);
+        // An abstraction checks `can-converge` as a stand-in for `converges`. The set removes the
+        // duplicate that this can cause.
+        let stand_ins = BTreeSet::from_iter(properties.into_iter().map(Abstraction::stand_in));
+        let stand_ins = Vec::from_iter(stand_ins);
         let limits = self.limits();
-        let found = explore((&space, self.disk()), &asked, every_way, limits, self.progress);
+        let found = explore((&space, self.disk()), &stand_ins, every_way, limits, self.progress);
         self.count(&found);
         // The steps of an abstraction may be impossible, so the mechanisms that they use do not
-        // count as reached.
+        // count as reached. Record only which assumptions about the protocol code were violated.
         self.record.counts.marks = violated_premises(space.real());
         for &goal in &self.record.asked {
             let stand_in = Abstraction::stand_in(goal.flag());
-            for (_, steps) in found.refuted.iter().filter(|it| it.0 == stand_in) {
+            for (_, steps) in found.refuted.iter().filter(|(refuted, _)| *refuted == stand_in) {
                 let (outline, faults) = space.outline(steps);
-                let faults = (search == Search::Abstraction).then_some(faults);
+                // The coarse abstraction follows one request at a time and guesses the results of
+                // others, so it cannot tell which faults a real run needs.
+                let faults = if search == Search::Abstraction { Some(faults) } else { None };
                 let withheld = withheld_puts(&space, steps);
                 self.record.candidates.push(Candidate { goal, outline, withheld, faults });
             }
@@ -277,17 +326,24 @@ impl<'a> Searcher<'a> {
                 self.record.cleared.push(goal);
             }
         }
-        self.record.doubt = self.broken_premise(|it| space.check_premises(it.0, it.1));
+        self.record.doubt =
+            self.broken_premise(|(threads, goes_on)| space.check_premises(threads, goes_on));
         if !self.record.cleared.is_empty() {
             self.caches.gossip.learn_from(&space);
         }
+        // A later round may try again with a larger budget of states, and can reuse the cached
+        // steps.
         if self.record.end == End::Budget {
-            self.caches.abstractions.push(((task.group, search), space));
+            self.caches.abstractions.push((cache_key, space));
         }
     }
 
-    /// Runs `check` on the premises of a reduction, if the search has cleared any goal. If a
-    /// premise is false or a limit interrupts, no goal stays cleared. Returns the false premise.
+    /// Calls `check`, which tests the assumptions about the protocol code on which an abstraction
+    /// or the pruning of messages relies. Returns the description of an assumption that is false.
+    ///
+    /// The assumptions matter only for the goals in `record.cleared`, for which the search has
+    /// found no run. So the test is skipped if that list is empty. If an assumption is false, or if
+    /// a limit interrupts the test, the list is emptied.
     fn broken_premise(
         &mut self,
         check: impl FnOnce((Threads, &(dyn Fn() -> bool + Sync))) -> Result<(), PremiseError>,
@@ -297,11 +353,12 @@ impl<'a> Searcher<'a> {
         }
         let deadline = self.deadline;
         let threads = Threads::new(deadline.limits.threads);
-        let error = check((threads, &|| deadline.met().is_none())).err()?;
+        let Err(error) = check((threads, &|| deadline.met().is_none())) else { return None };
         self.record.cleared.clear();
         if let PremiseError::Broken(premise) = error {
             return Some(premise);
         }
+        // No assumption is known to be false, but the test was stopped before its end.
         self.record.end = End::Limit(deadline.met().unwrap_or(Stopped::Interrupted));
         None
     }
@@ -309,15 +366,20 @@ impl<'a> Searcher<'a> {
     /// Records the counts of `found`, and the reason why the search has ended.
     pub(crate) fn count<A: Clone>(&mut self, found: &Exploration<A>) {
         let plan = self.record.plan;
-        let is_own_limit = self.limits().states == Some(plan.budget) || plan.search.is_random();
-        let may_move = self.query.storage_of(self.task).overflow(plan.search).is_some();
+        // A limit on states is either the budget that the schedule gave this search, or the user's
+        // limit. Only in the first case may a later round try again.
+        let is_limited_by_budget =
+            self.limits().states == Some(plan.budget) || plan.search.is_random();
+        let overflow_folder = self.query.storage_of(self.task).overflow(plan.search);
+        let can_move_to_disk = overflow_folder.is_some() && self.disk().is_none();
         self.record.end = match found.stopped {
             None => End::Complete,
             Some(Stopped::AllRefuted) => End::AllFound,
-            Some(Stopped::States | Stopped::StatesAhead) if is_own_limit => End::Budget,
-            Some(Stopped::Memory) if may_move && self.disk().is_none() => End::MovesToDisk,
+            Some(Stopped::States | Stopped::StatesAhead) if is_limited_by_budget => End::Budget,
+            Some(Stopped::Memory) if can_move_to_disk => End::MovesToDisk,
             Some(limit) => End::Limit(limit),
         };
+        // Keep only the statistics. Counterexamples are recorded separately.
         self.record.counts = Exploration { refuted: Vec::new(), ..found.clone().map(drop) };
     }
 
@@ -326,7 +388,8 @@ impl<'a> Searcher<'a> {
         self.record.asked.iter().copied().map(Goal::flag).collect()
     }
 
-    /// Returns the user's remaining limits, with the budget of this search if that is lower.
+    /// Returns the user's remaining limits. The budget of states of this search replaces the user's
+    /// limit on states if the budget is lower.
     pub(crate) fn limits(&self) -> Limits {
         let mut limits = self.deadline.left();
         let budget = self.record.plan.budget;
@@ -336,32 +399,117 @@ impl<'a> Searcher<'a> {
         limits
     }
 
+    /// Whether the caller wants one run for each minimal set of faults that meets a goal, and not
+    /// just one run.
     fn is_every_way(&self) -> bool {
         self.query.aim == Aim::EveryWay
     }
 
-    /// Returns the folder for the states, if an earlier attempt of this search ran out of memory.
+    /// Returns the folder in which this search must keep its states, if an earlier attempt of the
+    /// same search ran out of memory.
     fn disk(&self) -> Option<&'a Path> {
         let search = self.record.plan.search;
-        let mut attempts = self.task.records.iter().filter(|it| it.plan.search == search);
-        attempts.find(|it| it.end == End::MovesToDisk)?;
+        let mut attempts = self.task.records.iter().filter(|record| record.plan.search == search);
+        let ran_out_of_memory = attempts.any(|record| record.end == End::MovesToDisk);
+        if !ran_out_of_memory {
+            return None;
+        }
         self.query.storage_of(self.task).overflow(search)
     }
 }
 
-/// Whether a search of the full model must stop now, to leave states for the other searches.
+/// Executes the search that `record` plans, if it is a guided or random search. Returns `None` for
+/// any other kind of search.
 ///
-/// The engine looks at its limits only after a batch of up to 1,024 states. The successors of one
-/// batch can exceed most of a small limit, although `plan` should get only half of it.
-fn would_take_all(plan: Plan, now: &Progress, limits: Limits) -> bool {
-    let successors = now.queue.min(1024) * now.unique / now.unique.saturating_sub(now.queue).max(1);
-    let is_taken =
-        |all: u64| plan.budget <= all.div_ceil(2) && now.unique + successors > all - all / 4;
-    plan.search == Search::Full && limits.states.is_some_and(is_taken)
+/// These searches visit only runs of `whole` in which responses arrive at once. A guided search may
+/// also restrict the faults, and the nodes that the clients contact.
+fn search_narrowed(
+    query: &Query<'_>,
+    task: &Task,
+    record: &Record,
+    whole: &Packed,
+    properties: &[Property],
+    limits: Limits,
+    report: &mut dyn FnMut(&Progress) -> bool,
+) -> Option<Found> {
+    let narrowed = |calls, faults| Narrowed { whole, orders: Orders::Prompt, calls, faults };
+    let any_contacts = None;
+    // Allow all faults of the scenario, and any number of suspicions after missed heartbeats.
+    let mut all_faults = task.model.scenario().faults.budgets;
+    all_faults[Fault::Suspicion] = u8::MAX;
+    let unguided = narrowed(any_contacts, all_faults);
+    // A candidate is a counterexample of an abstraction, and may be impossible. It guides the
+    // search for a real counterexample. The plan identifies the candidate by its faults.
+    let candidate = |faults| {
+        let mut candidates = query.unconfirmed(task, record.asked[0]);
+        candidates.find(|candidate| candidate.faults == faults)
+    };
+    let contacts = |faults| candidate(faults).map(|candidate| &candidate.outline[..]);
+    let steps = record.plan.budget;
+    let found = match record.plan.search {
+        Search::Candidate(_, faults) => {
+            let guided = narrowed(contacts(faults), faults.unwrap_or(all_faults));
+            // One real counterexample is enough. Do not seek one for each minimal set of faults.
+            let every_way = false;
+            guided.in_memory(properties, every_way, limits, report)
+        }
+        Search::CandidateWalks(_, Some(faults)) => {
+            narrowed(any_contacts, faults).walk(properties, steps, limits, report)
+        }
+        // The guiding counterexample (the candidate) comes from the coarse abstraction, which
+        // follows one request at a time and cannot name the faults. So the walks instead keep from
+        // each node the puts that the node never gets in the candidate.
+        Search::CandidateWalks(_, None) => {
+            let unknown_faults = None;
+            let withheld = candidate(unknown_faults).map_or(&[][..], |guide| &guide.withheld);
+            let guided = (&narrowed(contacts(unknown_faults), all_faults), withheld);
+            walk_withholding(guided, properties, steps, limits, report)
+        }
+        Search::Selected => {
+            let every_way = query.aim == Aim::EveryWay;
+            unguided.in_memory(properties, every_way, limits, report)
+        }
+        Search::Walks => unguided.walk(properties, steps, limits, report),
+        // Unlike the other searches, this one returns actions that need no unpacking.
+        Search::LastPutWalks => {
+            return Some(walk_from_last_put(&unguided, properties, steps, limits, report));
+        }
+        _ => return None,
+    };
+    Some(whole.unpacked(found))
 }
 
-/// Converts a bounded search to the bound that the model applies.
+/// Replays `run`, and returns how many faults of each kind it has.
+fn faults_of(model: &ClusterModel, run: &[Action]) -> FaultCounts {
+    let last_state = run.iter().fold(model.initial(), |state, action| model.step(&state, action));
+    last_state.spent
+}
+
+/// Whether a search of the full model must stop now, to leave a part of the user's limit on states
+/// to the other searches.
+///
+/// The engine looks at its limits only after a batch of up to 1,024 states. The successors of one
+/// batch can use up most of a small limit, although `plan` should get at most half of that limit.
+fn would_take_all(plan: Plan, now: &Progress, limits: Limits) -> bool {
+    const BATCH_STATES: u64 = 1024;
+    let Some(allowed_states) = limits.states else { return false };
+    // Estimate the new states of the next batch, from the average number of new states that each
+    // expanded state has produced so far.
+    let expanded_states = now.unique.saturating_sub(now.queue).max(1);
+    let successors = now.queue.min(BATCH_STATES) * now.unique / expanded_states;
+    let should_leave_half =
+        plan.search == Search::Full && plan.budget <= allowed_states.div_ceil(2);
+    let three_quarters = allowed_states - allowed_states / 4;
+    should_leave_half && now.unique + successors > three_quarters
+}
+
+/// Returns the bound with which the model restricts the runs of a bounded `search`.
 fn bound(search: Search) -> Bound {
-    let late = if search == Search::Races { Bound::Late(0) } else { Bound::LateInTurns(1) };
-    search.delays().map_or(late, Bound::Delays)
+    match search.delays() {
+        Some(delays) => Bound::Delays(delays),
+        // No step overtakes a message, but background work such as gossip starts in any order.
+        None if search == Search::Races => Bound::Late(0),
+        // The search for livelocks: each step may overtake one message.
+        None => Bound::LateInTurns(1),
+    }
 }

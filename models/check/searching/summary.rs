@@ -1,4 +1,6 @@
-//! Converts the records of a finished query to the released types [`Report`] and [`Decision`].
+//! Converts the records that the searches of a finished check have left to the public types
+//! [`Report`] and [`Decision`]. Also lists each search as a `Searched`, for `--verbose` and
+//! `--json`.
 
 use super::small_change::Omitted;
 use crate::check::planning::budgets::UNLIMITED;
@@ -12,32 +14,43 @@ use crate::scenario::{Expectation, Property};
 use crate::search::{Exploration, Limits, Stopped};
 use std::time::Duration;
 
-/// The parts of a report that were added after [`Report`] was released, and are therefore private.
+/// The parts of a [`Report`] that are not in its public API.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Details {
-    /// The model of each counterexample. It may have a moved key, other clocks, or the check of the disk.
+    /// The model on which each counterexample replays. That model may differ from the scenario's
+    /// own: it may place a key elsewhere, have other clocks, or let a restarted node check its
+    /// disk.
     pub(crate) refuting: Vec<(Property, ClusterModel)>,
-    /// For each property and placement, the set of runs in which it has no violation.
+    /// For each property and each placement of the keys, the set of runs in which the property has
+    /// no violation.
     pub(crate) cleared: Vec<(Property, Cleared)>,
-    /// For each property, the bound on delays up to which all placements were searched with missed
-    /// heartbeats.
+    /// For each property, the bound on delays up to which the property has no violation in any
+    /// placement of the keys, even if nodes miss heartbeats.
     pub(crate) heartbeats: Vec<(Property, u8)>,
-    /// The properties whose search has covered missed heartbeats without a bound, in all placements.
+    /// The properties that have no violation in any placement of the keys, even if nodes miss
+    /// heartbeats, and with any number of delays.
     pub(crate) with_all_heartbeats: Vec<Property>,
-    /// The value of [`Report::extent`].
+    /// How far an inconclusive check came: the depth up to which it has searched the full model,
+    /// and the number of steps of its random walks.
     pub(crate) extent: Option<(u32, u64)>,
-    /// The value of [`Query::followed_steps`].
+    /// The number of steps of the protocol code that the searches have compared with the model of
+    /// the proofs. It is `None` if there are none, or if the proofs do not apply to this code.
     pub(crate) followed_steps: Option<u64>,
+    /// A summary of each search, in the order in which the searches took place.
     pub(crate) searches: Vec<Searched>,
-    /// Whether the check has stopped for lack of budget, so that a longer one would search further.
+    /// Whether the check has stopped although the schedule has further searches, so that a longer
+    /// check would search further.
     pub(crate) is_paused: bool,
-    /// Whether the check began in the middle of a saved run, and so covers only its continuations.
+    /// Whether the check began in the middle of a saved run, and so covers only the continuations
+    /// of that run.
     pub(crate) has_past: bool,
+    /// The user's limits, less the time that the check has used.
     pub(crate) limits_left: Limits,
-    /// If this is the report on an outcome that a lemma rules out, this is the property of that
-    /// lemma.
+    /// In the report on one line of `[outcomes]`: the property that holds and thereby rules out
+    /// that line, if the verdict rests on such a property.
     pub(crate) lemma: Option<Property>,
-    /// If this is the report on a whole check, these are the counts of the searches for its lemmas.
+    /// In the report on a whole check: the counts of the searches for lemmas. A lemma is a property
+    /// that is checked because it rules out a line of `[outcomes]`.
     pub(crate) lemma_searches: Vec<Exploration<Action>>,
 }
 
@@ -45,93 +58,167 @@ impl Query<'_> {
     /// Builds the report on the scenario's properties. If the models of `placed` seek an outcome,
     /// it builds the report on that outcome instead.
     pub(crate) fn report(&self, placed: &PlacedModels) -> Report {
-        let (model, sought) = (&placed.models[0], placed.models[0].scenario().sought());
-        let second = sought.map_or(GoalGroup::History, GoalGroup::Outcome);
-        let asked = |group| self.tasks_in(group).next().map(|_| self.decision(group, model));
-        let passes = [sought.map_or_else(|| asked(GoalGroup::Main), |_| None), asked(second)];
-        let premises = self.tasks.iter().filter(|it| matches!(it.group, GoalGroup::Premise(_)));
-        let listed = self.scenario.expect.iter().map(|it| Goal::Violation(it.0));
-        let listed = listed.filter(|it| self.tasks_for(*it).next().is_some());
-        let properties = listed.chain(premises.map(|it| it.goals[0])).collect();
-        let goals = sought.map_or(properties, |it| vec![Goal::Outcome(it)]);
-        let judgements = goals.iter().map(|it| self.judgement(*it)).collect();
-        let report = Report::of(model, passes, judgements, self.methods(&goals));
-        let searches = if sought.is_none() { Searched::all(self) } else { Vec::new() };
-        let lemma_searches = if sought.is_none() { self.lemma_counts() } else { Vec::new() };
+        let model = &placed.models[0];
+        let outcome = model.scenario().sought();
+        // A report has room for the results of two goal groups: the main properties, and
+        // `linearizable`. A report on an outcome puts its results in the second position.
+        let decisions = match outcome {
+            None => [
+                self.decision_if_asked(GoalGroup::Main, model),
+                self.decision_if_asked(GoalGroup::History, model),
+            ],
+            Some(outcome) => [None, self.decision_if_asked(GoalGroup::Outcome(outcome), model)],
+        };
+        let goals = match outcome {
+            None => self.property_goals(),
+            Some(outcome) => vec![Goal::Outcome(outcome)],
+        };
+        let judgements = goals.iter().map(|goal| self.judgement(*goal)).collect();
+        let report = Report::of(model, decisions, judgements, self.methods(&goals));
+        // Only the report on the whole check lists the searches.
+        let searches = if outcome.is_none() { Searched::all(self) } else { Vec::new() };
+        let lemma_searches = if outcome.is_none() { self.lemma_counts() } else { Vec::new() };
         let details = Details { searches, lemma_searches, ..self.details(&goals) };
         Report { placed: placed.clone(), details, ..report }
     }
 
-    /// Returns the counts of the searches for each lemma that has decided a line of `[outcomes]`.
+    /// Returns the results for the goals of `group`, or `None` if the check has no task for them.
+    fn decision_if_asked(&self, group: GoalGroup, model: &ClusterModel) -> Option<Decision> {
+        let has_task = self.tasks_in(group).next().is_some();
+        if has_task { Some(self.decision(group, model)) } else { None }
+    }
+
+    /// Returns a goal for each property that gets a verdict. First come the checked properties of
+    /// the scenario's `[expect]`. Then come the assumptions about the protocol code that the
+    /// scenario does not list, but that some step has violated.
+    fn property_goals(&self) -> Vec<Goal> {
+        let mut goals = Vec::new();
+        for (property, _) in &self.scenario.expect {
+            let goal = Goal::Violation(*property);
+            if self.tasks_for(goal).next().is_some() {
+                goals.push(goal);
+            }
+        }
+        for task in &self.tasks {
+            if matches!(task.group, GoalGroup::Premise(_)) {
+                goals.push(task.goals[0]);
+            }
+        }
+        goals
+    }
+
+    /// Returns the counts of the searches for each lemma: a property that holds, and thereby shows
+    /// that a line of `[outcomes]` never happens.
     fn lemma_counts(&self) -> Vec<Exploration<Action>> {
-        let bases = Vec::from_iter(self.lemmas.iter().map(|it| self.basis(Goal::Outcome(it.0))));
+        let deciding_goals =
+            Vec::from_iter(self.lemmas.iter().map(|(line, _)| self.basis(Goal::Outcome(*line))));
         let mut counts = Vec::new();
+        // `self.counts` sums over all placements of the keys, so take only the first task of each
+        // lemma.
         for task in self.tasks.iter().filter(|task| !task.is_later_placement) {
-            if matches!(task.group, GoalGroup::Lemma(_)) && bases.contains(&task.goals[0]) {
+            let is_lemma = matches!(task.group, GoalGroup::Lemma(_));
+            if is_lemma && deciding_goals.contains(&task.goals[0]) {
                 counts.push(self.counts(task));
             }
         }
         counts
     }
 
-    /// Returns the verdict on `goal` with the expected one. A property that the scenario does not
-    /// list is a premise of the checker, and is expected to hold.
+    /// Returns the verdict on `goal`, together with the verdict that the scenario expects.
     pub(crate) fn judgement(&self, goal: Goal) -> Judgement {
-        let listed = self.scenario.expect.iter().find(|it| Goal::Violation(it.0) == goal);
-        let of_premise = matches!(goal, Goal::Violation(_)).then_some(Expectation::Holds);
-        let expected = listed.map_or(of_premise, |it| it.1);
-        Judgement { property: goal.flag(), verdict: self.verdict(goal).0, expected }
+        let listed =
+            self.scenario.expect.iter().find(|(property, _)| Goal::Violation(*property) == goal);
+        let expected = match listed {
+            Some((_, expected)) => *expected,
+            // A property that the scenario does not list is one of the checker's own assumptions
+            // about the protocol code, and so should hold.
+            None if matches!(goal, Goal::Violation(_)) => Some(Expectation::Holds),
+            None => None,
+        };
+        let property = goal.flag();
+        let (verdict, _) = self.verdict(goal);
+        Judgement { property, verdict, expected }
     }
 
+    /// Returns the property of each decided goal, with the kind of search that has decided it.
     fn methods(&self, goals: &[Goal]) -> Vec<(Property, Method)> {
-        goals.iter().filter_map(|it| Some((it.flag(), self.verdict(*it).1?))).collect()
+        let mut methods = Vec::new();
+        for &goal in goals {
+            let property = goal.flag();
+            if let (_, Some(method)) = self.verdict(goal) {
+                methods.push((property, method));
+            }
+        }
+        methods
     }
 
+    /// Collects the private parts of the report on `goals`, except for the two lists of searches.
     fn details(&self, goals: &[Goal]) -> Details {
-        let is_paused = self.tasks.iter().any(|it| self.is_paused(it));
-        let (extent, limits_left) = (self.extent(goals), self.deadline.left());
         let mut details = Details {
-            is_paused,
+            is_paused: self.tasks.iter().any(|task| self.is_paused(task)),
             has_past: self.past.is_some(),
-            extent,
+            extent: self.extent(goals),
+            limits_left: self.deadline.left(),
             followed_steps: self.followed_steps(),
-            limits_left,
             ..Details::default()
         };
         for &goal in goals {
-            let (flag, goal) = (goal.flag(), self.basis(goal));
-            if let Goal::Lemma(property) = goal {
-                details.lemma = Some(property);
+            let property = goal.flag();
+            // If a lemma (a property that holds) rules out an outcome, the searches for that lemma
+            // say how far the verdict on the outcome reaches.
+            let deciding_goal = self.basis(goal);
+            if let Goal::Lemma(lemma) = deciding_goal {
+                details.lemma = Some(lemma);
             }
-            details.refuting.extend(self.runs(goal).next().map(|it| (flag, it.0.model.clone())));
-            details.heartbeats.extend(self.heartbeats(goal).map(|it| (flag, it)));
-            if self.tasks_for(goal).all(|it| it.covers_heartbeats(goal)) {
-                details.with_all_heartbeats.push(flag);
+            if let Some((run, _)) = self.runs(deciding_goal).next() {
+                details.refuting.push((property, run.model.clone()));
             }
-            details.cleared.extend(self.cleared_in_each(goal).map(|it| (flag, it)));
+            if let Some(delays) = self.heartbeats(deciding_goal) {
+                details.heartbeats.push((property, delays));
+            }
+            if self.tasks_for(deciding_goal).all(|task| task.covers_heartbeats(deciding_goal)) {
+                details.with_all_heartbeats.push(property);
+            }
+            for cleared in self.cleared_in_each(deciding_goal) {
+                details.cleared.push((property, cleared));
+            }
         }
         details
     }
 
-    /// Returns the bound on delays up to which `goal` is cleared with missed heartbeats, in all
-    /// placements.
+    /// Returns the bound on delays up to which no run meets `goal` in any placement of the keys,
+    /// even if nodes miss heartbeats. Returns `None` if some placement has no such result.
     pub(crate) fn heartbeats(&self, goal: Goal) -> Option<u8> {
-        self.tasks_for(goal).map(|it| it.bound(Search::Heartbeats, goal)).min().flatten()
+        let bounds = self.tasks_for(goal).map(|task| task.bound(Search::Heartbeats, goal));
+        // `None` is less than any `Some`, so one placement without a bound makes the result `None`.
+        bounds.min().flatten()
     }
 
-    /// Returns, for each placement, the set of runs in which `goal` has no run.
+    /// Returns, for each placement of the keys, the set of runs that were searched without finding
+    /// one that meets `goal`.
     pub(crate) fn cleared_in_each(&self, goal: Goal) -> impl Iterator<Item = Cleared> {
-        // A "holds" within the scenario's bound reports that bound here. If the gap searches have
-        // reached only a lower one, the report says so among its gaps.
-        let bound = self.verdict(goal).1.and_then(|method| method.bound(self.scenario));
+        // A "holds" within the scenario's bound on delays reports that bound here. The searches
+        // that add missed heartbeats may have reached only a lower bound. The report says so
+        // elsewhere, among the things that it does not cover.
+        let (_, method) = self.verdict(goal);
+        let verdict_bound = method.and_then(|method| method.bound(self.scenario));
         self.tasks_for(goal).map(move |task| {
-            let runs = bound.map_or_else(|| self.cleared(task, goal), Runs::UpTo);
-            let written = task.bound(Search::Delays, goal);
-            let delays_without_heartbeats =
-                written.filter(|delays| *delays > 0 && runs == Runs::None);
-            let mut small = task.attempts(Search::SmallChange, goal);
-            let is_cleared = small.any(|record| record.cleared.contains(&goal));
-            let small_change = is_cleared.then(|| Omitted::of(task.model.scenario()));
+            let runs = match verdict_bound {
+                Some(delays) => Runs::UpTo(delays),
+                None => self.cleared(task, goal),
+            };
+            // If there is nothing to report in `runs`, report the weaker result of the searches
+            // without missed heartbeats.
+            let delays_without_heartbeats = match task.bound(Search::Delays, goal) {
+                Some(delays) if delays > 0 && runs == Runs::None => Some(delays),
+                _ => None,
+            };
+            let mut small_searches = task.attempts(Search::SmallChange, goal);
+            let small_change = if small_searches.any(|record| record.cleared.contains(&goal)) {
+                Some(Omitted::of(task.model.scenario()))
+            } else {
+                None
+            };
             Cleared {
                 placement: task.model.placement(),
                 runs,
@@ -141,91 +228,138 @@ impl Query<'_> {
         })
     }
 
-    /// Computes [`Report::extent`]: the least depth and the fewest random steps among the open
-    /// safety goals. Returns `None` if no goal is open.
+    /// Returns how far the undecided safety goals were searched: the least depth in the full model,
+    /// and the fewest steps of random walks. Returns `None` if all `goals` are decided.
     fn extent(&self, goals: &[Goal]) -> Option<(u32, u64)> {
-        let pairs = goals.iter().flat_map(|&goal| self.tasks_for(goal).map(move |it| (it, goal)));
-        let open = Vec::from_iter(pairs.filter(|(task, goal)| self.is_open(task, *goal)));
-        let least = |search, count: fn(&Record) -> u64| {
-            let safety = open.iter().filter(|(_, goal)| goal.class() == Class::Safety);
-            safety.map(|(task, goal)| task.attempts(search, *goal).map(count).max()).min().flatten()
+        let mut undecided: Vec<(&Task, Goal)> = Vec::new();
+        for &goal in goals {
+            for task in self.tasks_for(goal) {
+                if self.is_open(task, goal) {
+                    undecided.push((task, goal));
+                }
+            }
+        }
+        if undecided.is_empty() {
+            return None;
+        }
+        undecided.retain(|(_, goal)| goal.class() == Class::Safety);
+        // Takes the best attempt of `search` for each task and goal, and returns the least `count`
+        // among these attempts. The result is 0 if some task has made no attempt.
+        let least = |search: Search, count: fn(&Record) -> u64| {
+            let best_attempts =
+                undecided.iter().map(|(task, goal)| task.attempts(search, *goal).map(count).max());
+            best_attempts.min().flatten().unwrap_or(0)
         };
-        let depth = least(Search::Full, |it| it.counts.progress.depth.saturating_sub(1).into());
-        let steps = least(Search::Walks, |it| it.counts.progress.generated);
-        open.first().map(|_| (depth.unwrap_or(0) as u32, steps.unwrap_or(0)))
+        // The deepest layer of a breadth-first search may be unfinished, so it does not count.
+        let depth =
+            least(Search::Full, |record| record.counts.progress.depth.saturating_sub(1).into());
+        let steps = least(Search::Walks, |record| record.counts.progress.generated);
+        Some((depth as u32, steps))
     }
 
-    /// Returns the results of `group`. Its counts are sums over all placements, but its
-    /// counterexamples are only those in the placement of `model`.
+    /// Returns the results for the goals of `group`. The counts are sums over all placements of the
+    /// keys, but the counterexamples are only those in the placement of `model`.
     pub(crate) fn decision(&self, group: GoalGroup, model: &ClusterModel) -> Decision {
-        let own = self.tasks_in(group).find(|it| it.model.scenario() == model.scenario());
-        let own = own.expect("the scenario's own placement has all goals");
-        let runs = own.records.iter().flat_map(|it| &it.runs);
-        let refuted = runs.map(|it| (it.goal.flag(), it.actions.clone())).collect();
-        let sum = Exploration { refuted, ..self.counts(own) };
-        let no_abstraction = self.tasks_in(group).find_map(|it| self.doubt(it)).map(String::from);
-        Decision { exploration: sum, methods: self.methods(&own.goals), no_abstraction }
+        let own_task = self.tasks_in(group).find(|task| task.model.scenario() == model.scenario());
+        let own_task = own_task.expect("the scenario's own placement has all goals");
+        let runs = own_task.records.iter().flat_map(|record| &record.runs);
+        let refuted = runs.map(|run| (run.goal.flag(), run.actions.clone())).collect();
+        let exploration = Exploration { refuted, ..self.counts(own_task) };
+        let no_abstraction =
+            self.tasks_in(group).find_map(|task| self.why_no_abstraction(task)).map(String::from);
+        Decision { exploration, methods: self.methods(&own_task.goals), no_abstraction }
     }
 
-    /// Returns the sum of the counts of all tasks in the goal group of the task `first`.
+    /// Sums the counts of the task `first` and of the tasks for the same group of goals in the
+    /// other placements of the keys.
     pub(crate) fn counts(&self, first: &Task) -> Exploration<Action> {
         let mut sum = Exploration { stopped: self.stopped(first), ..Exploration::empty() };
-        self.tasks_in(first.group).for_each(|task| self.add_counts(&mut sum, task));
+        for task in self.tasks_in(first.group) {
+            self.add_counts(&mut sum, task);
+        }
         sum
     }
 
-    /// Returns why the goal group of the task `first` was not searched to its end, or `None` if it
-    /// was.
+    /// Returns why the searches for the goals of the task `first` have stopped early, taking all
+    /// placements of the keys together. Returns `None` if the searches came to their end.
     fn stopped(&self, first: &Task) -> Option<Stopped> {
-        let mut tasks = self.tasks_in(first.group);
-        if tasks.clone().all(|it| self.is_done(it)) {
-            let is_refuted = first.goals.iter().all(|it| self.runs(*it).next().is_some());
-            let is_early = is_refuted && first.complete(Search::Full).is_none();
-            return is_early.then_some(Stopped::AllRefuted);
+        let group = first.group;
+        if self.tasks_in(group).all(|task| self.is_done(task)) {
+            // All goals are decided. The searches have still stopped early if each goal has a run
+            // and the full model was not searched to its end.
+            let all_have_runs = first.goals.iter().all(|goal| self.runs(*goal).next().is_some());
+            let has_stopped_early = all_have_runs && first.complete(Search::Full).is_none();
+            return if has_stopped_early { Some(Stopped::AllRefuted) } else { None };
         }
-        let last = tasks.clone().flat_map(|it| &it.records).filter_map(Record::limit).last();
-        let limit = self.ended_by(first.group).or(last);
-        // No limit was hit. Either the budget has run out, or no search is left because the bound
-        // on delays keeps the replicas from agreeing. `StatesAhead` stands for the second case.
-        let is_paused = tasks.any(|it| self.is_paused(it));
-        limit.or(Some(if is_paused { Stopped::States } else { Stopped::StatesAhead }))
+        // Prefer a limit that has ended all searches of the group to one that has ended only a
+        // single search.
+        let records = self.tasks_in(group).flat_map(|task| &task.records);
+        let last_limit = records.filter_map(Record::limit).last();
+        if let Some(limit) = self.ended_by(group).or(last_limit) {
+            return Some(limit);
+        }
+        // None of the user's limits was hit. Either the check's own budget of states has run out,
+        // or no search is left because the bound on delays keeps the replicas from agreeing.
+        // `StatesAhead` stands for the second case.
+        let is_out_of_budget = self.tasks_in(group).any(|task| self.is_paused(task));
+        Some(if is_out_of_budget { Stopped::States } else { Stopped::StatesAhead })
     }
 
+    /// Adds the counts, the time and the reached mechanisms of the searches of `task` to `sum`.
     fn add_counts(&self, sum: &mut Exploration<Action>, task: &Task) {
-        let mut elapsed = task.records.iter().map(|it| it.time).sum();
+        let mut elapsed: Duration = task.records.iter().map(|record| record.time).sum();
         for Record { plan, counts, .. } in task.counted() {
             let before = sum.progress;
             sum.progress = before.and(&counts.progress);
+            // `Progress::and` takes these three counts from its argument alone, without adding.
             sum.progress.agreed += before.agreed;
             sum.progress.agreed_on_something += before.agreed_on_something;
             sum.progress.exchanged_bytes += before.exchanged_bytes;
-            let is_bounded = matches!(plan.search, Search::Delays(_));
-            if plan.search == Search::Full || (is_bounded && self.scenario.delays().is_some()) {
+            // Count the steps of each kind of action only in a search of the full model, or in a
+            // search with a bound on delays if the scenario itself has such a bound.
+            let is_bounded_like_scenario =
+                matches!(plan.search, Search::Delays(_)) && self.scenario.delays().is_some();
+            if plan.search == Search::Full || is_bounded_like_scenario {
                 sum.coverage = sum.coverage.with(counts.coverage);
             }
-            // A resumed search includes the time of its earlier parts.
+            // A search that was resumed from files also reports the time of the earlier commands,
+            // which can exceed the time that this check has measured.
             elapsed = counts.elapsed.max(elapsed);
         }
         sum.elapsed += elapsed;
         sum.marks = sum.marks.with(task.marks());
-        sum.unkept =
-            sum.unkept.take().or(task.records.iter().rev().find_map(|it| it.counts.unkept.clone()));
+        // `unkept` is an error in writing a checkpoint, or in moving states to disk. Report the
+        // latest such error of the first task that has one.
+        if sum.unkept.is_none() {
+            sum.unkept = task.records.iter().rev().find_map(|record| record.counts.unkept.clone());
+        }
     }
 
     /// Returns the reason why no abstraction has decided `task`, for [`Report::no_abstraction`].
-    fn doubt<'t>(&self, task: &'t Task) -> Option<&'t str> {
-        let is_unreal = task.goals.iter().any(|it| self.is_in_doubt(task, *it));
-        let has_bounds = task.records.iter().any(|it| it.plan.search == Search::Delays(0));
-        let is_skipped = has_bounds && self.scenario.delays().is_none() && !task.has_reached_all();
-        let unreal = is_unreal.then_some("it has a counterexample for which no real run was found");
-        let skipped = is_skipped.then_some("a mechanism of `reaches` was not reached early");
-        task.records.iter().find_map(|it| it.doubt.as_deref()).or(unreal).or(skipped)
+    fn why_no_abstraction<'t>(&self, task: &'t Task) -> Option<&'t str> {
+        // A search of an abstraction may have recorded the reason itself.
+        if let Some(reason) = task.records.iter().find_map(|record| record.doubt.as_deref()) {
+            return Some(reason);
+        }
+        if task.goals.iter().any(|goal| self.is_in_doubt(task, *goal)) {
+            return Some("it has a counterexample for which no real run was found");
+        }
+        // An abstraction cannot show that a mechanism occurs in a real run. So the schedule skips
+        // the abstractions until other searches have seen each mechanism that the scenario lists in
+        // `reaches`.
+        let has_searched_without_delays =
+            task.records.iter().any(|record| record.plan.search == Search::Delays(0));
+        let is_unbounded = self.scenario.delays().is_none();
+        if has_searched_without_delays && is_unbounded && !task.has_reached_all() {
+            return Some("a mechanism of `reaches` was not reached early");
+        }
+        None
     }
 }
 
 impl Report {
     /// How far an inconclusive check came: the depth up to which it has searched the full model,
-    /// and the steps of its random runs.
+    /// and the number of steps of its random walks.
     #[doc(hidden)]
     pub fn extent(&self) -> Option<(u32, u64)> {
         self.details.extent
@@ -236,52 +370,71 @@ impl Report {
 #[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Searched {
+    /// The name of the kind of search, such as `full` or `walks`.
     pub kind: &'static str,
+    /// The name of the rule (row) in the schedule's table that has asked for this search.
     pub row: &'static str,
     pub delays: Option<u8>,
     pub placement: Option<String>,
+    /// The most states, or steps of random walks, that the schedule has allowed. `None` if
+    /// unlimited.
     pub budget: Option<u64>,
     /// The number of states that the search has visited. For random walks, it is the number of
     /// steps.
     pub states: u64,
+    /// The number of steps of the extra requests that have tested availability.
     pub probes: u64,
     pub elapsed: Duration,
+    /// The reason why the search has ended.
     pub end: &'static str,
+    /// The names of the goals for which the search has sought a run.
     pub asked: Vec<&'static str>,
+    /// The names of the goals for which the search has found a run.
     pub refuted: Vec<&'static str>,
+    /// The names of the goals for which the search has visited all its runs, and found no run other
+    /// than those that it has recorded.
     pub cleared: Vec<&'static str>,
 }
 
 impl Searched {
+    /// Summarises all searches of `query`, in the order in which they took place.
     pub(super) fn all(query: &Query<'_>) -> Vec<Searched> {
-        let all = query.tasks.iter().flat_map(|task| task.records.iter().map(move |it| (task, it)));
-        let mut all = Vec::from_iter(all);
-        all.sort_by_key(|(_, record)| record.number);
-        all.into_iter().filter_map(|(task, record)| Searched::of(task, record)).collect()
+        let mut searches: Vec<(&Task, &Record)> = Vec::new();
+        for task in &query.tasks {
+            for record in &task.records {
+                searches.push((task, record));
+            }
+        }
+        searches.sort_by_key(|(_, record)| record.number);
+        searches.into_iter().filter_map(|(task, record)| Searched::of(task, record)).collect()
     }
 
+    /// Summarises one search of `task`. Returns `None` if the search did not take place, because it
+    /// does not apply to the scenario.
     fn of(task: &Task, record: &Record) -> Option<Searched> {
-        let (plan, name) = (record.plan, |goal: &Goal| goal.name(task.model.scenario()));
+        let end = match record.end {
+            End::Refused => return None,
+            End::Complete => "complete",
+            End::AllFound => "all found",
+            End::Budget => "budget",
+            End::MovesToDisk => "moves to disk",
+            End::Limit(limit) => limit.reason(),
+        };
+        let plan = record.plan;
+        let name = |goal: &Goal| goal.name(task.model.scenario());
         let steps = record.counts.progress.generated;
         Some(Searched {
             kind: plan.search.name(),
             row: plan.row,
             delays: plan.search.delays(),
             placement: task.model.placement(),
-            budget: Some(plan.budget).filter(|it| *it != UNLIMITED),
+            budget: if plan.budget == UNLIMITED { None } else { Some(plan.budget) },
             states: if plan.search.is_random() { steps } else { record.states() },
             probes: record.probes,
             elapsed: record.time,
-            end: match record.end {
-                End::Refused => return None,
-                End::Complete => "complete",
-                End::AllFound => "all found",
-                End::Budget => "budget",
-                End::MovesToDisk => "moves to disk",
-                End::Limit(limit) => limit.reason(),
-            },
+            end,
             asked: record.asked.iter().map(name).collect(),
-            refuted: record.runs.iter().map(|it| name(&it.goal)).collect(),
+            refuted: record.runs.iter().map(|run| name(&run.goal)).collect(),
             cleared: record.cleared.iter().map(name).collect(),
         })
     }
