@@ -115,8 +115,10 @@ pub(super) struct Listing {
 /// with such an ending shows that a "holds" is not vacuous.
 pub(super) const SUCCESS: usize = usize::MAX;
 
-/// Searches the ideal store, and lists the endings that meet each goal, except for the goals in
-/// `skipped`. Returns `None` if `scope` allows too many runs to list.
+/// Runs the user's clients in every order on the ideal store, a model of the store without nodes.
+/// For each of the user's conditions that is not in `skipped`, lists the final results of the
+/// clients (endings) that violate it, or that satisfy it if it is a `sometimes`. Returns `None` if
+/// `scope` allows too many runs to list.
 pub(super) fn list(
     points: &mut Points<'_>,
     scope: Scope,

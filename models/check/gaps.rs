@@ -243,8 +243,8 @@ impl Report {
     }
 
     /// Whether the extra searches that precede a "holds" try the behaviour `gap`. They always add
-    /// missed heartbeats. They add a restarted node's check of its disk if the model supports that,
-    /// unless the check continues a saved run.
+    /// missed heartbeats. They add a restarted node's check of its disk if the model supports that.
+    /// A check that continues a saved run may have to drop it, so its report never claims it.
     fn searches_gap(&self, gap: Gap) -> bool {
         match gap {
             Gap::Heartbeats => true,

@@ -86,8 +86,10 @@ fn warning_from_known_answers(scenario: &Scenario, promise: Promise) -> Option<S
             if breaking.is_none() { "without a fault".into() } else { format!("with {breaking}") };
         return Some(format!("other clients break it {how}: see `dynamo promises`"));
     }
-    // The known answers cover at most one fault. If an answer lists only examples, another single
-    // fault may break the guarantee too. Beyond that, only a theorem can confirm the verdict.
+    // `answer` comes from the table and the rules of `dynamo promises`, which consider at most one
+    // fault. If `is_example` is set, its list of breaking faults is incomplete, so another single
+    // fault may break the guarantee too. In that case, or if the scenario allows several faults,
+    // the warning is omitted only if a proved theorem covers the scenario.
     let answer_covers_scenario = max_faults == 0 || (max_faults == 1 && !answer.is_example);
     if answer_covers_scenario || theorems_for(scenario, promise.property()).is_some() {
         None

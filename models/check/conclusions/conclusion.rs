@@ -368,7 +368,8 @@ fn meaning_of_verdict(
 
 impl Report {
     /// Returns all verdicts of this report, in this order: built-in properties, properties that the
-    /// user has written in Rust, lines of `[outcomes]`, and conditions on the user's client code.
+    /// user has written in Rust, example runs of mechanisms, lines of `[outcomes]`, and conditions
+    /// on the user's client code.
     pub(crate) fn conclusions(&self) -> Vec<Conclusion> {
         let mut conclusions = Vec::new();
         for judgement in &self.judgements {

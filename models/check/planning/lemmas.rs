@@ -36,8 +36,8 @@ pub fn ruling_out(scenario: &Scenario, line: &ClientOutcome) -> Option<Property>
         return None;
     }
 
-    // First rule: without a fault, a failed request violates `no-false-failure`. This excludes
-    // scenarios with a membership, because a node that is not a member may refuse a request.
+    // First rule: without a fault, a failed request violates `no-false-failure`. The rule does not
+    // apply if the members can change, because a node that is not a member may refuse a request.
     let cannot_fail =
         is_calm(&scenario.faults) && scenario.membership.is_none() && scenario.setup.is_empty();
     if cannot_fail && line.endings.values().any(|ending| FAILURES.contains(ending)) {

@@ -191,9 +191,10 @@ impl Query<'_> {
                 }
                 let input = RowInput { query: self, task, goal, mode, phase, budget };
                 let Some(plan) = plan_if_due(&input) else { continue };
-                // A check that saves its search to files skips rows when its time is short. So it
-                // may start only searches whose violations the required searches would find too.
-                // Otherwise its verdict would depend on the speed of the machine.
+                // With `--checkpoint` or `--spill`, a check stops trying optional searches after
+                // half of its time, to leave time for the search that it saves. So an optional
+                // search must not find a violation that the searches which every "holds" needs
+                // would miss. Otherwise the verdict would depend on the speed of the machine.
                 if mode == Saved && !gap_searches::includes(task, goal, plan) {
                     continue;
                 }

@@ -34,7 +34,9 @@ pub(crate) struct Space {
 pub(crate) struct Caches {
     /// The model of the placement that the caches belong to.
     model: Option<ClusterModel>,
-    /// The models that were built for this placement, each under its goal group and its extras.
+    /// The models that were built for this placement. A model depends on the set of properties that
+    /// it evaluates (`GoalGroup`), and on the behaviour that it adds to the scenario, such as missed
+    /// heartbeats (`Extras`).
     pub(crate) spaces: Vec<((GoalGroup, Extras), Space)>,
     /// The abstractions whose search has used up its budget of states. The next attempt, with a
     /// larger budget, reuses their cached steps.

@@ -238,7 +238,8 @@ impl<'a> Searcher<'a> {
                 if !self.is_worth_recording(goal, faults_of(model, run)) {
                     continue;
                 }
-                // The counterexamples of the full model are already shortest.
+                // A counterexample of the full model is not shortened. If the search was
+                // breadth-first, it is already a shortest one.
                 let actions = if is_full_search {
                     run.to_vec()
                 } else {

@@ -56,11 +56,9 @@ pub(crate) fn shortened(
             if !goes_on() {
                 break;
             }
-            let strategies: &[LaterActions] = match run.actions.get(index) {
-                Some(action) if action.is_fault() => {
-                    &[LaterActions::KeepPossible, LaterActions::KeepSimilar]
-                }
-                Some(_) => &[LaterActions::KeepAll],
+            let strategies: &[KeptActions] = match run.actions.get(index) {
+                Some(action) if action.is_fault() => &[KeptActions::Possible, KeptActions::Similar],
+                Some(_) => &[KeptActions::All],
                 // The run no longer has an action at this index.
                 None => &[],
             };
@@ -85,15 +83,15 @@ pub(crate) fn shortened(
     run.actions
 }
 
-/// Says what happens to the later actions of a run when one action is removed from that run.
+/// Says which later actions of a run are kept when one action is removed from that run.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum LaterActions {
+enum KeptActions {
     /// All later actions stay. The removal fails if one of them has become impossible.
-    KeepAll,
+    All,
     /// The later actions that are still possible stay. The run ends at its first violation.
-    KeepPossible,
-    /// Like `KeepPossible`, but a similar action may replace one that has become impossible.
-    KeepSimilar,
+    Possible,
+    /// Like `Possible`, but a similar action may replace one that has become impossible.
+    Similar,
 }
 
 /// A sequence of actions, with the state before each action and the state after the last one.
@@ -120,12 +118,12 @@ impl RunWithStates {
     }
 
     /// Returns this run without the action at `index`, by replaying the actions after it. Returns
-    /// `None` if `later_actions` demands that all of these stay, but one has become impossible.
+    /// `None` if `kept_actions` demands that all of these stay, but one has become impossible.
     fn without(
         &self,
         model: &ClusterModel,
         index: usize,
-        later_actions: LaterActions,
+        kept_actions: KeptActions,
         property: Property,
     ) -> Option<RunWithStates> {
         let actions = self.actions[..index].to_vec();
@@ -135,14 +133,14 @@ impl RunWithStates {
             let offered = model.actions(run.last());
             if offered.contains(action) {
                 run.push(model, action.clone());
-            } else if later_actions == LaterActions::KeepAll {
+            } else if kept_actions == KeptActions::All {
                 return None;
-            } else if later_actions == LaterActions::KeepSimilar
+            } else if kept_actions == KeptActions::Similar
                 && let Some(similar) = offered.into_iter().find(|new| is_like(new, action))
             {
                 run.push(model, similar);
             }
-            let may_drop_actions = later_actions != LaterActions::KeepAll;
+            let may_drop_actions = kept_actions != KeptActions::All;
             if may_drop_actions && run.last().violated.has(property) {
                 break;
             }

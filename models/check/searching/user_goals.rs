@@ -23,7 +23,9 @@ pub(crate) struct UserResults {
     pub(crate) properties: UserProperties,
 }
 
-/// The result for one invariant or goal of the user, or for one example of mechanisms.
+/// The result for one property that the user has written in Rust. It can also be the result of the
+/// search for an example run in which certain protocol events (mechanisms) happen, such as the
+/// delivery of a hint.
 #[derive(Clone, Debug)]
 pub(crate) struct GoalResult {
     pub(crate) goal: Goal,

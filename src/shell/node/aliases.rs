@@ -27,7 +27,8 @@ const ANNOUNCE_FOR: Duration = Duration::from_secs(2);
 pub(super) struct Aliases {
     /// A random number that differs for each process of this node.
     process: u64,
-    /// When this process last computed its alias.
+    /// When this process last computed its alias, the id that a put must carry to be applied here.
+    /// The alias changes whenever the node may have forgotten which puts it has applied.
     since: Duration,
     of_members: BTreeMap<NodeId, NodeId>,
 }

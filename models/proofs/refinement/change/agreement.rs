@@ -30,9 +30,9 @@ const PROPOSED: Element = 1;
 const ENDED: Element = 4;
 const WITHDRAWAL: Element = 0;
 
-/// The nodes and plans that exist in one instance of the model, that is, for one layout version.
-/// The model's sort `majority` has a single element here: `awaited`, the nodes that are not
-/// declared down.
+/// The nodes and the proposed next layouts (plans) that take part in the agreement on the successor
+/// of one layout version. The proved model allows any majority of the nodes to decide. The code
+/// always waits for the same one: `awaited`, the nodes that are not declared down.
 pub(in crate::refinement) struct Version {
     nodes: Sort<NodeId>,
     members: BTreeSet<NodeId>,
