@@ -6,6 +6,7 @@ use dynamo_models::analyses::families::sample;
 use dynamo_models::check::{Check, Report, Verdict};
 use dynamo_models::cluster_model::{Action, ClusterModel};
 use dynamo_models::scenario::{Property, Scenario};
+use dynamo_protocol::door::Timer;
 
 /// The properties to check. Generated scenarios often violate them, because the generator includes
 /// sloppy quorums and lost disks.
@@ -26,15 +27,17 @@ fn violates(model: &ClusterModel, property: Property, actions: &[Action]) -> boo
     false
 }
 
-/// Asserts that the first counterexample of `report` stops violating its property if any one fault
-/// is removed. Returns the number of faults in the counterexample.
+/// Asserts that the first counterexample of `report` stops violating its property if any one fault,
+/// or any one retry of a suspected node, is removed. Returns the number of faults in the counterexample.
 fn needed_faults(report: &Report) -> usize {
     let model = report.model.clone().with_heartbeats();
     let judgement = &report.judgements[0];
     let Verdict::Refuted(run) = &judgement.verdict else { panic!("{report}") };
     assert!(violates(&model, judgement.property, run), "{run:#?}");
     let faults = Vec::from_iter((0..run.len()).filter(|index| run[*index].is_fault()));
-    for &index in &faults {
+    let is_retry =
+        |index: &usize| matches!(run[*index], Action::Fire { timer: Timer::Retry(_), .. });
+    for index in (0..run.len()).filter(is_retry).chain(faults.iter().copied()) {
         let rest = [&run[..index], &run[index + 1..]].concat();
         assert!(!violates(&model, judgement.property, &rest), "{} in {run:#?}", run[index]);
     }
@@ -66,4 +69,12 @@ fn a_planted_bug_that_needs_no_fault_is_shown_without_one() {
         let report = Check::new(&Scenario::parse(&text, "planted").unwrap()).run().unwrap();
         needed_faults(&report);
     }
+}
+
+#[test]
+fn a_run_with_a_partition_has_no_idle_retry() {
+    let mut scenario = crate::named("defaults-five-nodes-partition");
+    assert!(scenario.cluster.policy.choose("store", "overwrite"));
+    scenario.expect = vec![(Property::NoLostWrite, None)];
+    needed_faults(&Check::new(&scenario).run().unwrap());
 }

@@ -9,6 +9,7 @@ use crate::clock::Instant;
 use crate::cluster_model::{Action, ClusterModel, MOST_STATES_AHEAD, State};
 use crate::scenario::Property;
 use crate::search::{Exploration, Known, Limits, Stopped, cut_off_within, fair_run, stem};
+use dynamo_protocol::door::Timer;
 
 impl Report {
     /// Builds a report from one run that refutes `property`. The run is shortened first.
@@ -58,6 +59,8 @@ pub(crate) fn shortened(
             }
             let strategies: &[KeptActions] = match run.actions.get(index) {
                 Some(action) if action.is_fault() => &[KeptActions::Possible, KeptActions::Similar],
+                // A retry ends a suspicion, so a later suspicion of the same peer goes with it.
+                Some(Action::Fire { timer: Timer::Retry(_), .. }) => &[KeptActions::Possible],
                 Some(_) => &[KeptActions::All],
                 // The run no longer has an action at this index.
                 None => &[],
