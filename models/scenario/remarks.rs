@@ -60,7 +60,7 @@ pub(crate) fn mark_chosen_clients(scenario: &mut Scenario) {
 }
 
 /// Whether the command, and not the user, has chosen the scenario's clients.
-/// [`mark_chosen_clients`] sets this.
+/// `mark_chosen_clients` sets this.
 pub fn has_chosen_clients(scenario: &Scenario) -> bool {
     scenario.faults.zones.scope.spelled.has_chosen_clients
 }
