@@ -47,7 +47,7 @@ spec:
       subdomain: dynamo-workers
       containers:
         - name: worker
-          image: dynamo-lab:0.1.6
+          image: dynamo-lab:0.1.7
           imagePullPolicy: IfNotPresent
           # Exit code 1 (unexpected verdict) is a result, not a failure of the job.
           # The shell passes SIGTERM on. It then fails, so that the Job repeats an evicted pod.
