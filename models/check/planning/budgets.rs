@@ -106,6 +106,14 @@ pub(crate) fn effort(states: u64) -> u64 {
     COLD_FACTOR * cold_states + warm_states
 }
 
+/// Returns the most states of an abstraction that one task can visit with `allowed_effort`. This is
+/// the inverse of [`cost`] and [`effort`].
+pub(crate) fn abstract_states_within(allowed_effort: u64) -> u64 {
+    let cold_states = (allowed_effort / COLD_FACTOR).min(COLD_STATES);
+    let warm_states = allowed_effort.saturating_sub(COLD_FACTOR * COLD_STATES);
+    (cold_states + warm_states) / ABSTRACT_FACTOR
+}
+
 /// Returns the work that a search has done, measured in states of the full model. Each probe (a
 /// step of an extra request that tests availability) counts as one state.
 pub(crate) fn cost(record: &Record) -> u64 {

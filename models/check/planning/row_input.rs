@@ -4,7 +4,9 @@
 //! that decides whether one kind of search is due. It decides from the phase of the check, the mode
 //! of the check, and the results of the searches so far.
 
-use super::budgets::{FIRST_STATES, GROWTH, UNLIMITED, cost, estimate};
+use super::budgets::{
+    FIRST_STATES, GROWTH, QUICK_EFFORT, UNLIMITED, abstract_states_within, cost, estimate,
+};
 use super::goal::Goal;
 use super::query::{Query, Task};
 use super::record::{Plan, Search};
@@ -184,6 +186,27 @@ impl RowInput<'_> {
     /// abstraction about twice as slow, and in a large cluster its search rarely ends.
     pub(super) fn cost_of_gossip(&self) -> u64 {
         if self.is_large() { GROWTH * GROWTH } else { 1 }
+    }
+
+    /// Returns the most states that the coarse abstraction (it follows one request at a time) may
+    /// visit in one task, so that a quick check can afford the same search in all tasks that need
+    /// it. A check that is not quick has no such limit.
+    ///
+    /// A property holds only if it holds in every placement of the keys. A larger search would use
+    /// up the effort in the first placements, and still give no verdict. It would also leave
+    /// nothing for the searches with a bound on delays, which say how far a verdict is known.
+    pub(super) fn affordable_coarse_states(&self) -> u64 {
+        let query = self.query;
+        if !query.is_quick {
+            return UNLIMITED;
+        }
+        let needs_coarse_search = |task: &&Task| {
+            task.goals
+                .iter()
+                .any(|&goal| query.is_open(task, goal) && task.coarse_form(goal).is_some())
+        };
+        let tasks = query.tasks.iter().filter(needs_coarse_search).count() as u64;
+        abstract_states_within(QUICK_EFFORT / tasks.max(1))
     }
 
     /// Returns the number of placements of the keys in which this goal is searched.

@@ -195,7 +195,8 @@ pub(super) fn coarse(input: &RowInput<'_>) -> Option<Plan> {
         // the searches with a bound on delays.
         Phase::Opening if input.has_gossip() => COARSE_STATES / input.cost_of_gossip(),
         Phase::Rounds if input.has_gossip() => {
-            input.budget.min(QUICK_BUDGET / GROWTH) / input.cost_of_gossip()
+            let budget = input.budget.min(QUICK_BUDGET / GROWTH) / input.cost_of_gossip();
+            budget.min(input.affordable_coarse_states())
         }
         // One counterexample is enough to refute a property. So the only placement that this round
         // searches gets the states of all placements.
