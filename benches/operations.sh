@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures a sealed cluster at work, for reports/{operations,replacement,soak}.md. Needs jq and GNU time.
+# Measures a sealed cluster at work, for reports/operations.md. Needs jq and GNU time.
 #
 #   benches/operations.sh [move] [disks] [replace] [twin] [dead] [soak]
 #
