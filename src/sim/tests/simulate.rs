@@ -38,7 +38,7 @@ fn violations(outcome: &Outcome, property: Property) -> u64 {
     outcome.violations.get(&property).map_or(0, |violation| violation.runs)
 }
 
-/// This test runs at most 150 seeds. `reports/simulation.md` has the results of ten thousand.
+/// This test runs at most 150 seeds. `reports/simulation.md` has the results of thousands.
 #[test]
 fn the_default_faults_violate_no_property() {
     let setup = Setup::usual();
