@@ -111,8 +111,7 @@ mod tests {
         assert_eq!(lateness(100, Duration::ZERO).len(), 100);
     }
 
-    /// Measures how long after their due time the delayed datagrams arrive, for
-    /// `reports/pbs.md`. Run it with
+    /// Measures how long after their due time the delayed datagrams arrive. Run it with
     /// `cargo test --release -p dynamo-node -- --ignored --nocapture how_late`.
     #[test]
     #[ignore = "it measures, and asserts nothing"]
