@@ -101,6 +101,22 @@ fn a_cleanup_may_end_just_before_a_doubt() {
     }
 }
 
+/// In a run of this seed, a put at `local-quorum` replaces older values on its only copy. That
+/// member is then declared down and removed, so the older values return.
+#[test]
+fn old_values_may_return_if_the_only_copy_of_a_put_is_declared_down() {
+    let tested = Draw::of_generator(2_015_038_877_561).test();
+    assert!(tested.sample.refuted.is_none() && tested.sample.runs == 4);
+}
+
+/// In a run of this seed, a cluster with reaping shrinks to two members. One of them is dead, and
+/// the other loses its disk, so nobody can confirm its layout (`docs/disks.md`).
+#[test]
+fn a_change_may_wait_for_an_operator_if_no_member_can_confirm_a_layout() {
+    let tested = Draw::of_generator(2_015_038_882_424).test();
+    assert!(tested.stall.is_none() && tested.sample.runs == 4);
+}
+
 /// Shows that generated scenarios can fail: they find known bugs that they were not written for.
 #[test]
 fn their_runs_find_bugs_of_the_museum() {

@@ -44,7 +44,9 @@ pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
         }
         Property::NoLostWrite => keeps_writes,
         Property::DurableF => is_dotted && scenario.f > 0 && is_fixed && !has_zones,
-        Property::NoResurrection => is_dotted && losses == 0,
+        // If the only copy of a put is on a member that is declared down, the values that the put
+        // has replaced come back.
+        Property::NoResurrection => is_dotted && losses == 0 && lost_copies < least_w,
         Property::ReadYourWrites | Property::Regular => is_dotted && overlaps,
         Property::MonotonicReads => {
             is_dotted && overlaps && losses == 0 && cluster.read_repair == ReadRepair::Blocking
@@ -183,8 +185,13 @@ pub(super) fn may_fail_without_fault(scenario: &Scenario) -> bool {
 /// that member never restarts. `stalls.rs` tests that they do.
 pub(super) fn dispensable_member(scenario: &Scenario) -> Option<u8> {
     // After two lost disks, a change may be stuck for a valid reason. A node with a new disk waits
-    // until other members confirm its layout, and too few of them may be left.
-    let may_lack_confirmation = lost_disks(scenario) > 1;
+    // until other members confirm its layout, and too few of them may be left. With reaping, a
+    // leaving member cannot confirm in the last stage. One lost disk is then enough, if only the
+    // node itself and the dead member remain.
+    let leaves = commands(scenario).filter(|command| matches!(command, Move::Leave(_))).count();
+    let may_shrink_to_two = leaves > 0 && usize::from(scenario.founders()) <= leaves + 2;
+    let tolerated_losses = if scenario.cluster.reap && may_shrink_to_two { 0 } else { 1 };
+    let may_lack_confirmation = lost_disks(scenario) > tolerated_losses;
     // A change may also be stuck if handoff is off, because a leaving node waits until it has
     // handed off its hints.
     declared_down(scenario)
