@@ -109,6 +109,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "only-the-first-silence-is-looked-after",
             "a-sloppy-put-does-not-follow-up",
             "timer-lapses-across-zones",
+            "a-lap-over-the-tombstones-never-starts-again",
         ],
     ),
     (
@@ -163,6 +164,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "every-put-stays-in-its-zone",
             "a-zone-needs-all-its-owners",
             "each-quorum-includes-an-empty-local-zone",
+            "a-put-that-comes-home-answers-the-refuser",
+            "a-node-that-is-behind-sends-its-news",
         ],
     ),
     (
@@ -271,6 +274,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "a-join-forgets-r-and-w",
             "a-peer-s-layout-must-have-the-configured-n",
             "r-and-w-may-exceed-n",
+            "the-receiver-of-a-page-picks-its-own-keys",
         ],
     ),
     (
@@ -287,6 +291,16 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "a-down-member-starts-to-move-beside-a-rival",
             "the-two-quorum-sizes-are-swapped",
             "a-home-outlives-the-layout",
+        ],
+    ),
+    (
+        "only a generated scenario shows it, and this test searches the written ones",
+        &[
+            "a-rehomed-hint-overwrites-what-is-there",
+            "an-exchange-timer-ends-during-a-sweep",
+            "no-write-is-indexed-during-a-sweep",
+            "a-clean-first-batch-needs-no-cleanup",
+            "a-restart-forgets-that-the-layout-is-unconfirmed",
         ],
     ),
 ];
