@@ -301,6 +301,9 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "no-write-is-indexed-during-a-sweep",
             "a-clean-first-batch-needs-no-cleanup",
             "a-restart-forgets-that-the-layout-is-unconfirmed",
+            "any-other-layout-is-the-next-one",
+            "only-an-acknowledgement-continues-the-scan-of-hints",
+            "awaited-hints-queue-behind-refused-ones",
         ],
     ),
 ];
