@@ -177,6 +177,17 @@ fn each_wrong_choice_of_the_museum_has_words_and_a_bug_that_makes_it() {
     }
 }
 
+/// With the bug E7, the full model seems to fit the limit, but does not. A search with one delay
+/// finds the cycle, if states are left for it.
+#[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
+fn the_full_model_of_a_neighbour_leaves_states_for_the_search_of_a_cycle() {
+    let museum = museum();
+    let exhibit = museum.worlds.iter().find(|it| it.bug == "E7").unwrap();
+    let all = reasons(&exhibit.safe, Some(40_000));
+    assert!(found(&all, "same-layout=version").run.is_some());
+}
+
 #[test]
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn the_reasons_name_the_choice_of_each_bug_of_the_museum() {
