@@ -105,7 +105,11 @@ fn a_cleanup_may_end_just_before_a_doubt() {
 /// member is then declared down and removed, so the older values return.
 #[test]
 fn old_values_may_return_if_the_only_copy_of_a_put_is_declared_down() {
-    let tested = Draw::of_generator(2_015_038_877_561).test();
+    let draw = Draw::of_generator(2_015_038_877_561);
+    let scenario = draw.scenario();
+    let has_local_level = scenario.levels().any(|level| level.is_local());
+    assert!(has_local_level && scenario.declares_down(), "the seed gives another scenario");
+    let tested = draw.test();
     assert!(tested.sample.refuted.is_none() && tested.sample.runs == 4);
 }
 
@@ -113,7 +117,11 @@ fn old_values_may_return_if_the_only_copy_of_a_put_is_declared_down() {
 /// the other loses its disk, so nobody can confirm its layout (`docs/disks.md`).
 #[test]
 fn a_change_may_wait_for_an_operator_if_no_member_can_confirm_a_layout() {
-    let tested = Draw::of_generator(2_015_038_882_424).test();
+    let draw = Draw::of_generator(2_015_038_882_424);
+    let scenario = draw.scenario();
+    let may_lose_layout = scenario.cluster.reap && scenario.faults[Fault::DiskLoss] == 1;
+    assert!(may_lose_layout && scenario.declares_down(), "the seed gives another scenario");
+    let tested = draw.test();
     assert!(tested.stall.is_none() && tested.sample.runs == 4);
 }
 

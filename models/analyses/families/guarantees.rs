@@ -187,7 +187,8 @@ pub(super) fn dispensable_member(scenario: &Scenario) -> Option<u8> {
     // After two lost disks, a change may be stuck for a valid reason. A node with a new disk waits
     // until other members confirm its layout, and too few of them may be left. With reaping, a
     // leaving member cannot confirm in the last stage. One lost disk is then enough, if only the
-    // node itself and the dead member remain.
+    // node itself and the dead member remain. Joins are not counted, because a join may come after
+    // the leaves, or be refused.
     let leaves = commands(scenario).filter(|command| matches!(command, Move::Leave(_))).count();
     let may_shrink_to_two = leaves > 0 && usize::from(scenario.founders()) <= leaves + 2;
     let tolerated_losses = if scenario.cluster.reap && may_shrink_to_two { 0 } else { 1 };
