@@ -277,7 +277,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         &["r-owners-may-be-declared-down", "declarations-use-the-configured-quorums"],
     ),
     (
-        "the searched scenarios have no step in which it does harm",
+        "it does no harm in the written scenarios, and this test searches no generated ones",
         &[
             "a-rehomed-hint-always-goes",
             "a-cleanup-forgets-what-it-has-put-off",
@@ -286,11 +286,6 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "a-down-member-starts-to-move-beside-a-rival",
             "the-two-quorum-sizes-are-swapped",
             "a-home-outlives-the-layout",
-        ],
-    ),
-    (
-        "only a generated scenario shows it, and this test searches the written ones",
-        &[
             "a-rehomed-hint-overwrites-what-is-there",
             "an-exchange-timer-ends-during-a-sweep",
             "no-write-is-indexed-during-a-sweep",
