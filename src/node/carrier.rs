@@ -67,62 +67,27 @@ fn carry(inbox: &Receiver<(Instant, SocketAddr, Vec<u8>)>, socket: &UdpSocket) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use dynamo_latency::{Delay, Draws, stream};
+    use std::collections::BTreeMap;
     use std::time::Duration;
-
-    /// Sends `count` datagrams at intervals of `gap`, and returns how late each arrived.
-    fn lateness(count: u64, gap: Duration) -> Vec<Duration> {
-        let [from, to] = [(); 2].map(|()| UdpSocket::bind("127.0.0.1:0").unwrap());
-        let address = to.local_addr().unwrap();
-        let carrier = Carrier::new(from);
-        let sender = std::thread::spawn(move || {
-            let (mut draws, mut random) =
-                (Draws::new(Delay::Exponential { rate: 1.0 }), stream(0, 0));
-            let due = |number: u64| {
-                let latency = Duration::from_secs_f64(draws.next(&mut random) / 1000.0);
-                let due = Instant::now() + latency;
-                carrier.take(due, address, number.to_le_bytes().into());
-                std::thread::sleep(gap);
-                due
-            };
-            let dues: Vec<Instant> = (0..count).map(due).collect();
-            // Keep the sending thread alive until it has sent the last datagram.
-            std::thread::sleep(Duration::from_millis(100));
-            dues
-        });
-        to.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
-        let mut buffer = [0; 8];
-        let mut come = || {
-            assert_eq!(to.recv(&mut buffer).unwrap(), buffer.len());
-            (u64::from_le_bytes(buffer), Instant::now())
-        };
-        let mut all: Vec<(u64, Instant)> = (0..count).map(|_| come()).collect();
-        all.sort();
-        let dues = sender.join().unwrap().into_iter();
-        let late = |(due, (_, at)): (Instant, &(u64, Instant))| {
-            at.checked_duration_since(due).expect("never before its time")
-        };
-        dues.zip(&all).map(late).collect()
-    }
 
     #[test]
     fn every_datagram_arrives_and_none_early() {
-        // The kernel buffers 100 datagrams, so none is lost however slowly this test reads.
-        assert_eq!(lateness(100, Duration::ZERO).len(), 100);
-    }
-
-    /// Measures how long after their due time the delayed datagrams arrive. Run it with
-    /// `cargo test --release -p dynamo-node -- --ignored --nocapture how_late`.
-    #[test]
-    #[ignore = "it measures, and asserts nothing"]
-    fn how_late_datagrams_arrive() {
-        let mut late = lateness(10_000, Duration::from_millis(1));
-        late.sort();
-        let mean = late.iter().sum::<Duration>() / late.len() as u32;
-        println!("ms late: mean {:.4}", mean.as_secs_f64() * 1000.0);
-        for q in [0.01, 0.5, 0.9, 0.99, 0.999] {
-            let at = (late.len() as f64 * q) as usize;
-            println!("  {q}: {:.4}", late[at].as_secs_f64() * 1000.0);
+        // The kernel buffers this many datagrams, so none is lost however slowly this test reads.
+        const COUNT: u8 = 100;
+        let [from, to] = [(); 2].map(|()| UdpSocket::bind("127.0.0.1:0").unwrap());
+        to.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
+        let carrier = Carrier::new(from);
+        let mut due_times = BTreeMap::new();
+        for number in 0..COUNT {
+            let due = Instant::now() + Duration::from_millis(10 * u64::from(number % 10));
+            carrier.take(due, to.local_addr().unwrap(), [number].into());
+            due_times.insert(number, due);
+        }
+        while !due_times.is_empty() {
+            let mut number = [0];
+            assert_eq!(to.recv(&mut number).unwrap(), 1);
+            let due = due_times.remove(&number[0]).expect("each datagram arrives once");
+            assert!(Instant::now() >= due, "datagram {} has arrived early", number[0]);
         }
     }
 }
