@@ -3,7 +3,7 @@
 
 use crate::false_holds::scenario;
 use crate::is_whole;
-use dynamo_models::check::Check;
+use dynamo_models::check::{Check, Status};
 use dynamo_models::scenario::{Choice, Museum, Scenario};
 use dynamo_models::search::Limits;
 use dynamo_models::trace::{TraceFile, replay_on_core};
@@ -177,15 +177,30 @@ fn each_wrong_choice_of_the_museum_has_words_and_a_bug_that_makes_it() {
     }
 }
 
-/// With the bug E7, the full model seems to fit the limit, but does not. A search with one delay
-/// finds the cycle, if states are left for it.
+/// With the bug E7, an ordinary check spends all 40,000 states on the full model, and finds no
+/// counterexample to `converges`. A search with one delay needs only about 3,000 states for it.
 #[test]
 #[ignore = "slow: `.ci/run slow` runs it"]
-fn the_full_model_of_a_neighbour_leaves_states_for_the_search_of_a_cycle() {
+fn a_neighbour_gets_a_second_try_if_its_full_model_has_used_all_states() {
     let museum = museum();
     let exhibit = museum.worlds.iter().find(|it| it.bug == "E7").unwrap();
-    let all = reasons(&exhibit.safe, Some(40_000));
+    let limits = Limits { states: Some(40_000), ..Limits::default() };
+    let mut neighbour = Choice::new("same-layout", "version").applied_to(&exhibit.safe).unwrap();
+    neighbour.reaches.clear();
+    let report = Check::new(&neighbour).limits(limits).run().unwrap();
+    assert_eq!(report.finding("converges").unwrap().status, Status::Inconclusive);
+
+    let all = reasons(&exhibit.safe, limits.states);
     assert!(found(&all, "same-layout=version").run.is_some());
+}
+
+/// With R=3, the full model has about 1,200 states. No abstraction applies, because of reaping.
+#[test]
+fn a_neighbour_is_decided_if_its_full_model_needs_most_of_the_states() {
+    let cluster = "nodes=3, n=3, r=1, w=1, quorum='strict', anti-entropy='off', \
+        read-repair='off', reap=true";
+    let asked = scenario(cluster, "put k@0, get k@1", "faults.crashes = 1\nexpect.regular = '?'");
+    assert!(found(&reasons(&asked, Some(1_300)), "r=3").run.is_none());
 }
 
 #[test]
