@@ -5,7 +5,7 @@ use dynamo_models::analyses::families::internal::{Draw, draws, pairs};
 use dynamo_models::analyses::families::{FAMILIES, SCENARIOS, sample};
 use dynamo_models::check::{Status, Verdict};
 use dynamo_models::scenario::internal::SCHEMA;
-use dynamo_models::scenario::{Fault, Property, Scenario};
+use dynamo_models::scenario::{Fault, Move, Property, Scenario};
 use dynamo_models::trace::{Trace, TraceFile, replay_on_core};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -121,6 +121,10 @@ fn a_change_may_wait_for_an_operator_if_no_member_can_confirm_a_layout() {
     let scenario = draw.scenario();
     let may_lose_layout = scenario.cluster.reap && scenario.faults[Fault::DiskLoss] == 1;
     assert!(may_lose_layout && scenario.declares_down(), "the seed gives another scenario");
+    let orders = scenario.membership.as_ref().unwrap().operators.iter().flatten();
+    let commands = orders.flat_map(|order| &order.what);
+    let leaves = commands.filter(|command| matches!(command, Move::Leave(_))).count();
+    assert!(leaves > 0 && usize::from(scenario.founders()) <= leaves + 2, "it does not shrink");
     let tested = draw.test();
     assert!(tested.stall.is_none() && tested.sample.runs == 4);
 }

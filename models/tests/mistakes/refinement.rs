@@ -277,7 +277,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         &["r-owners-may-be-declared-down", "declarations-use-the-configured-quorums"],
     ),
     (
-        "it does no harm in the written scenarios, and this test searches no generated ones",
+        "it does no harm in the steps that this test searches, which are all of written scenarios",
         &[
             "a-rehomed-hint-always-goes",
             "a-cleanup-forgets-what-it-has-put-off",
