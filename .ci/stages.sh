@@ -2,7 +2,7 @@
 
 # The tests build this program.
 export DYNAMO=target/release/dynamo
-# More samples, which are not part of the repository. CONTRIBUTING.md explains them.
+# This folder has data of released versions, which is not part of the repository. CONTRIBUTING.md explains it.
 shared=${DYNAMO_SHARED:-../shared}
 
 # run_stages "ALL NAMES" [NAME...]: runs the named stages, or all of them, and prints the time of each. A stage stops at its

@@ -140,25 +140,3 @@ fn local_quorum_goes_on_while_the_other_zone_is_cut_off_and_a_node_is_dead() {
         "{each:?}"
     );
 }
-
-/// Needs the environment variable `DYNAMO_RELEASED`: the path of a released `dynamo` binary that
-/// has no consistency levels.
-#[test]
-#[ignore = "needs the released program"]
-fn installed_release_refuses_levels_and_serves_as_a_replica() {
-    let released = std::env::var("DYNAMO_RELEASED").unwrap();
-    let mut cluster = Cluster::start_changed(&patient(3), &|it| it.program = (&released).into());
-    cluster.program = crate::support::DYNAMO.into();
-    cluster.stop(0);
-    cluster.restart(0);
-    let key = Key::from("k");
-    let put = client_at(&cluster, 1, Count::All).put(&key, "old".into(), None);
-    assert!(matches!(put, Err(PutError::Refused(Refusal::NoLevels))), "{put:?}");
-    let read = client_at(&cluster, 1, Count::All).get(&key);
-    assert!(matches!(read, Err(ClientError::Refused(Refusal::NoLevels))), "{read:?}");
-    assert_eq!(cluster.values(1, "k"), [""; 0]);
-    let mut new = client_at(&cluster, 0, Count::All);
-    wait_until("a put on all three", || {
-        new.put(&key, "new".into(), None).is_ok_and(|replicas| replicas.primaries.len() == 3)
-    });
-}

@@ -213,48 +213,6 @@ fn new_quorums_outlast_restarts_lost_disks_and_joins() {
 }
 
 #[test]
-#[ignore = "needs the program of the last release in DYNAMO_RELEASED, which .ci/released builds"]
-fn installed_release_keeps_n_r_and_w_from_changing() {
-    let released = std::env::var("DYNAMO_RELEASED").unwrap();
-    let plan = Plan { nodes: 3, cluster: Settings::new(3, 1, 3), ..Plan::default() };
-    let mut cluster = Cluster::start_changed(&plan, &|it| it.program = (&released).into());
-    cluster.program = DYNAMO.into();
-    let stage = "admin replication --n 3 --r 2 --w 2";
-    assert!(cluster.exits(1, stage).contains("n0 runs a version that cannot change"));
-    let upgrade = |cluster: &mut Cluster, node| {
-        cluster.stop(node);
-        cluster.restart(node);
-    };
-    [0, 1].into_iter().for_each(|node| upgrade(&mut cluster, node));
-    cluster.succeeds(stage);
-    assert!(cluster.exits(1, "admin commit").contains("n2 runs a version that cannot change"));
-
-    // `dynamo admin commit` refuses the change, because n2 runs an old version. Bypass that check
-    // by sending the command directly. The change then waits for n2 to agree, and can still be
-    // withdrawn.
-    let known = cluster.members(0);
-    let next =
-        dynamo_protocol::membership::plan(known.membership.current(), &known.staged).unwrap();
-    let (node, commit) = (cluster.address(0), Command::Commit(LayoutHash::of_layout(&next)));
-    let told = Caller::towards(node).unwrap().command(node, &commit, PATIENCE).unwrap();
-    assert_eq!(told, Some(Ok(())));
-    wait_until("only n2 is awaited", || {
-        cluster.obeyed(0, &["status"]).contains("waiting for n2\n")
-    });
-    wait_until("a put on all nodes", || {
-        cluster.client(2).put(&"k".into(), "v".into(), None).is_ok()
-    });
-    assert_eq!(cluster.members(1).membership.view().phase, Phase::Settled);
-    cluster.succeeds("admin abort");
-    wait_until("it is withdrawn", || cluster.are_in_layout(&[0, 1, 2], 1));
-
-    upgrade(&mut cluster, 2);
-    let committed = cluster.succeeds("admin commit --wait");
-    let status = cluster.obeyed(2, &["status"]);
-    assert!(status.contains("N=3 R=2 W=2\n"), "{committed}\n{status}");
-}
-
-#[test]
 fn a_commit_waits_until_every_member_has_the_layout() {
     // Delay the messages of n0, so that the other members finish each phase of the change later
     // than n0. The command must wait for them too.

@@ -17,7 +17,7 @@ from pathlib import Path
 READY = re.compile("nodes are up|listens on")
 # The values of these keys are names too: programs compare them.
 TAGS = {"status", "verdict", "property", "expected", "outcome", "result"}
-# Only a guard against a hang. The longest command takes about twelve CPU minutes on a slow machine.
+# This limit only guards against a hang.
 SECONDS = 1800
 
 
@@ -106,16 +106,6 @@ class Session(ExitStack):
         child = self.start(command, log)
         child.communicate(timeout=SECONDS)
         return child.returncode, names_in(log.read_text(errors="replace"))
-
-    def files(self) -> dict[str, bytes]:
-        """The files that the commands have written, by their relative paths."""
-        paths = {str(it.relative_to(self.home)): it for it in self.home.rglob("*") if it.is_file()}
-        return {name: it.read_bytes() for name, it in paths.items() if not re.fullmatch(r"bin/dynamo|errors|output-\d+", name)}
-
-    def write(self, files: dict[str, bytes]) -> None:
-        for name, content in files.items():
-            (self.home / name).parent.mkdir(parents=True, exist_ok=True)
-            (self.home / name).write_bytes(content)
 
     def errors(self) -> str:
         """The end of the last command's standard error."""
