@@ -1,7 +1,7 @@
 //! Consistency levels and zones on real nodes.
 
 use crate::support::{Cluster, patient, wait_until};
-use dynamo_node::client::{Client, ClientError, Count, Key, Level, PutError, Read};
+use dynamo_node::client::{Client, Count, Key, Level, PutError, Read};
 use dynamo_node::faults::{FaultConfig, Partition};
 use dynamo_node::local::Plan;
 use dynamo_node::wire::status::Digests;

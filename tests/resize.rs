@@ -1,11 +1,9 @@
 //! Tests clusters of real processes whose N, R and W change.
 #![cfg(feature = "lab")]
 
-use crate::support::{Cluster, DYNAMO, PATIENCE, key, wait_until};
+use crate::support::{Cluster, key, wait_until};
 use dynamo_node::client::{Client, Context, Quorum, Read};
 use dynamo_node::local::Plan;
-use dynamo_node::wire::caller::Caller;
-use dynamo_protocol::membership::{Command, LayoutHash, Phase};
 use dynamo_protocol::settings::{ReadRepair, Settings};
 use std::net::SocketAddr;
 use std::ops::Range;

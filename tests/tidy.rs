@@ -131,6 +131,14 @@ fn has_path_attribute(text: &str) -> bool {
     code.contains("#[path") || code.contains(",path=)]")
 }
 
+/// Whether the Rust code `text` marks an item as deprecated, or declares a module named `compat`.
+/// Both would keep code only for old programs.
+fn keeps_old_names(text: &str) -> bool {
+    let code = bare(text);
+    let joined: String = code.split_whitespace().collect();
+    joined.contains("#[deprecated") || has_word(&code, "mod compat")
+}
+
 fn too_long(source: &Source) -> Vec<String> {
     let mut wrong = Vec::new();
     let lines = source.length(0..source.lines.len());
@@ -168,6 +176,12 @@ fn files(path: &Path) -> Vec<(String, String)> {
         }
         Err(_) => Vec::new(),
     }
+}
+
+/// The paths and texts of all Rust files of the repository.
+fn all_files() -> impl Iterator<Item = (String, String)> {
+    let folders = ["benches", "examples", "models", "reports", "src", "tests"];
+    folders.map(Path::new).into_iter().flat_map(files)
 }
 
 /// All Rust sources except tests.
@@ -235,15 +249,18 @@ fn src_holds_only_crates_and_a_module_with_a_folder_is_its_mod_rs() {
 }
 
 #[test]
+fn nothing_is_deprecated() {
+    let wrong = all_files().filter(|(_, text)| keeps_old_names(text));
+    demand_none(wrong.map(|(path, _)| format!("{path}: delete the old item")).collect());
+}
+
+#[test]
 fn the_file_tree_is_the_module_tree() {
-    let folders = ["benches", "examples", "models", "reports", "src", "tests"].map(Path::new);
-    let wrong = folders.into_iter().flat_map(files).filter(|(_, text)| has_path_attribute(text));
+    let wrong = all_files().filter(|(_, text)| has_path_attribute(text));
     demand_none(
         wrong.map(|(path, _)| format!("{path}: remove #[path], and move the module")).collect(),
     );
 }
-
-// The following tests show that each rule can fail.
 
 #[test]
 fn the_folders_of_a_check_use_only_those_before_them() {
@@ -259,6 +276,15 @@ fn the_folders_of_a_check_use_only_those_before_them() {
         }
     }
     demand_none(wrong);
+}
+
+// The following tests show that each rule can fail.
+
+#[test]
+fn an_old_name_is_found() {
+    assert!(keeps_old_names("#[deprecated(note = \"use b\")]\npub fn a() {}"));
+    assert!(keeps_old_names("pub mod compat;"));
+    assert!(!keeps_old_names("mod compatible; // #[deprecated]"));
 }
 
 #[test]
