@@ -2,13 +2,13 @@
 
 use dynamo_harness::bench::time;
 use dynamo_node::wire::codec::{self, Frame, Header};
-use dynamo_node::wire::fragments::{Fragments, Limits};
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId, Value};
 use dynamo_protocol::message::{Message, SameLayout};
 use dynamo_protocol::store::Durability;
 use dynamo_protocol::versions::{
     Actor, Dot, Epoch, Incarnation, NewVersion, Stamp, Versioning, Written,
 };
+use dynamo_shell::wire::fragments::{Fragments, Limits};
 use std::time::{Duration, Instant};
 
 const LIMITS: Limits = Limits {
@@ -35,7 +35,11 @@ fn replicate(value_bytes: usize) -> Frame {
     Frame::Peer { from: NodeId(1), view: Default::default(), message }
 }
 
-fn receive(datagrams: &[Vec<u8>], fragments: &mut Fragments, now: Instant) -> Option<Frame> {
+fn receive(
+    datagrams: &[Vec<u8>],
+    fragments: &mut Fragments<Instant>,
+    now: Instant,
+) -> Option<Frame> {
     let from = ([127, 0, 0, 1], 7400).into();
     datagrams.iter().find_map(|datagram| {
         let (header, piece) = Header::parse(datagram).ok()?;

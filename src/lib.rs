@@ -49,15 +49,13 @@ pub use {
     dynamo_sim as sim,
 };
 
-#[doc(hidden)]
-pub use dynamo_cli::{self as cli, bench, contexts, export, hex};
 #[cfg(feature = "lab")]
 #[doc(hidden)]
-pub use dynamo_lab::{
-    experiments, histories, measure, playground, processes, replay, report, torture,
-};
+pub use dynamo_lab::{histories, measure, processes, replay, report, torture};
 #[doc(hidden)]
-pub use dynamo_plot::{self as plot, balance};
+pub use dynamo_plot::balance;
+#[doc(hidden)]
+pub use {dynamo_cli as cli, dynamo_cli::bench, dynamo_cli::contexts, dynamo_cli::export};
 
 /// Asserts at compile time that a production build contains none of the deliberate bugs of the
 /// museum. If the assertion fails, another package in the same build has enabled the feature

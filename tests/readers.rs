@@ -5,7 +5,7 @@
 use crate::support::{Cluster, dynamo, dynamo_in, out, patient, root};
 use dynamo::Scenario;
 use dynamo::export::Import;
-use dynamo::histories::History;
+use dynamo::histories::{Assumed, History};
 use dynamo::trace::{TraceFile, replay_on_core};
 use dynamo_fixtures::mutate::Mutator;
 use dynamo_node::internal::ConfigFile;
@@ -85,8 +85,7 @@ fn readers(cluster: &Cluster) -> Vec<Reader> {
             dynamo_proofs::Model::parse(&text(file)).is_ok()
         }),
         ("history", HISTORIES.map(String::from).into(), 1, |file| {
-            let Ok(mut history) = History::new(text(file).as_bytes()) else { return false };
-            std::iter::from_fn(|| history.next_event().transpose()).all(|event| event.is_ok())
+            History::read(text(file).as_bytes(), &Assumed::default(), false).is_ok()
         }),
         ("latencies.csv", vec![LATENCIES.into()], 1, |file| {
             dynamo_latency::legs(file.to_str().unwrap()).is_ok()

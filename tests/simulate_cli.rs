@@ -66,7 +66,7 @@ fn a_step_that_the_proved_model_forbids_is_named_and_fails_the_sweep() {
     assert!(!text(folder.path(), "simulate s.toml --refine off", 0).contains("dynamo prove"));
     // `dynamo simulate` has no flag that plants a bug in the core. So run the buggy core through
     // the library, and pass its result to `dynamo merge` in a file.
-    let setup = dynamo_sim::Setup::read(&folder.path().join("s.toml")).unwrap();
+    let setup = dynamo_sim::Simulation::read(&folder.path().join("s.toml")).unwrap().setup;
     let mut policy = dynamo_protocol::policy::Policy::default();
     assert!(policy.choose("replaces", "nothing-read"));
     let (_, refinement) = dynamo_sim::run_with_policy(&setup, 0, policy).unwrap();

@@ -25,7 +25,7 @@ fn torture(seed: u64, change: impl Fn(&mut Options)) -> Report {
         options.load = Duration::from_secs(9);
         change(&mut options);
         options.load += more;
-        match run(&options, &AtomicBool::new(false), &|line| println!("{line}")) {
+        match run(&options, false, &AtomicBool::new(false), &|line| println!("{line}")) {
             Err(error) if error.to_string().contains("load for longer") && more < LONGEST => {
                 more += Duration::from_secs(20);
             }

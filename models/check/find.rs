@@ -10,7 +10,6 @@ pub use super::finder::Found;
 use crate::cluster_model::ModelError;
 use crate::scenario::{Mechanism, Property, Scenario};
 use crate::search::{Limits, Progress};
-use crate::trace::Trace;
 
 /// Searches for a counterexample of `property`, and stops at the first violation.
 ///
@@ -27,8 +26,7 @@ pub fn counterexample(
 }
 
 /// Like [`counterexample`], but searches the given encoding: the cluster model or the actors.
-#[doc(hidden)]
-pub fn counterexample_in(
+pub(crate) fn counterexample_in(
     encoding: Encoding,
     scenario: &Scenario,
     property: Option<Property>,
@@ -51,8 +49,7 @@ pub fn example(
 }
 
 /// Like [`example`], but searches the given encoding: the cluster model or the actors.
-#[doc(hidden)]
-pub fn example_in(
+pub(crate) fn example_in(
     encoding: Encoding,
     scenario: &Scenario,
     mechanisms: &[Mechanism],
@@ -60,22 +57,4 @@ pub fn example_in(
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Found, ModelError> {
     Finder::new(limits, report).brief(encoding).example(scenario, mechanisms)
-}
-
-/// Keeps the first `step` steps of `run`, and searches for the shortest continuation that violates
-/// `property`. Returns those first steps, followed by the continuation.
-///
-/// If `property` is `None`, the search tries all of the scenario's properties that are not yet
-/// violated. `faults` is the number of additional faults to allow. Their kinds are those in
-/// `Fault::USUAL`, plus any that the scenario enables. If `faults` is `None`, the continuation may
-/// have the faults that the scenario allows and that the first steps have not used.
-pub fn continuation(
-    run: &Trace,
-    step: usize,
-    property: Option<Property>,
-    faults: Option<u8>,
-    limits: Limits,
-    report: &mut dyn FnMut(&Progress) -> bool,
-) -> Result<Found, ModelError> {
-    Finder::new(limits, report).continuation((run, step), property, faults)
 }

@@ -17,7 +17,6 @@ pub use super::conclusions::header::Label;
 pub use super::conclusions::known::{Known, Theorem};
 pub use super::conclusions::method::method_line;
 pub use super::finder::Finder;
-pub use super::monitor::broken_in;
 pub use super::monitor::outcomes_of;
 pub use super::planning::lemmas::{needs_stale_read, ruling_out};
 pub use super::planning::schedule::schedule;

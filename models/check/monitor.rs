@@ -60,7 +60,7 @@ pub fn outcomes_of(run: &Trace) -> Vec<&'static OutcomeClaim> {
 
 /// Returns the scenario's properties that are false after the first `step_count` steps of `run`.
 /// Convergence and availability are never listed, because one state cannot show their violation.
-pub fn broken_in(run: &Trace, step_count: usize) -> Vec<Property> {
+pub(crate) fn broken_in(run: &Trace, step_count: usize) -> Vec<Property> {
     let properties = run.model.scenario().expect.iter().map(|(property, _)| *property);
     properties
         .filter(|property| is_met_after(Goal::Violation(*property), run, step_count))

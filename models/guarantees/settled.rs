@@ -6,7 +6,7 @@ use super::{Promise, rules, table};
 use crate::scenario::{Cluster, Durability, FaultCounts, Quorum, Versioning};
 
 /// The largest replication factor N for which the search for an answer takes only seconds.
-pub const LARGEST_SEARCHED: u8 = 3;
+pub(crate) const LARGEST_SEARCHED: u8 = 3;
 
 /// Looks up the faults that break the guarantee in the precomputed table (`table.rs`). Each
 /// returned set has at most one fault. Returns `None` if the table does not apply to this cluster.

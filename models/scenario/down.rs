@@ -143,7 +143,7 @@ impl fmt::Display for Down {
 
 /// Marks the `named` nodes as down. If the cluster has more than `MAX_NODES` nodes, this also
 /// reduces it to a smaller cluster that represents it (see `large.rs`).
-pub fn take_down(scenario: &mut Scenario, named: &[usize]) -> Result<(), Problem> {
+pub(crate) fn take_down(scenario: &mut Scenario, named: &[usize]) -> Result<(), Problem> {
     let named = &Vec::from_iter(named.iter().map(|node| *node as u8));
     if scenario.cluster.nodes > MAX_NODES {
         large::reduce(scenario, named)?;
@@ -155,7 +155,7 @@ pub fn take_down(scenario: &mut Scenario, named: &[usize]) -> Result<(), Problem
 
 /// Returns the numbers of the nodes in the zone `name`. `zones` gives the zone of each node. The
 /// comparison ignores differences in spelling, such as upper and lower case.
-pub fn nodes_of_zone(zones: &[String], name: &str) -> Result<Vec<usize>, Problem> {
+pub(crate) fn nodes_of_zone(zones: &[String], name: &str) -> Result<Vec<usize>, Problem> {
     let mut known = Vec::from_iter(zones.iter().map(String::as_str).filter(|it| !it.is_empty()));
     known.sort_unstable();
     known.dedup();

@@ -203,7 +203,7 @@ impl Feature {
 }
 
 impl Part {
-    pub fn is_of_script(self) -> bool {
+    pub(crate) fn is_of_script(self) -> bool {
         matches!(self, Part::Client(_) | Part::Step(..))
     }
 }

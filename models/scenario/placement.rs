@@ -5,7 +5,7 @@ use super::{MAX_KEY_CHARS, Problem, ScenarioError, table::Table};
 use std::fmt::Write;
 
 /// The maximum weight of a node.
-pub const MAX_WEIGHT: u8 = 8;
+pub(crate) const MAX_WEIGHT: u8 = 8;
 
 /// The weights and zones of the nodes.
 ///

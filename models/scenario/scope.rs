@@ -62,7 +62,7 @@ pub struct Obstacles {
     /// The feature that prevents the use of Stateright's plain `ActorModel` of nodes and clients.
     pub to_plain_actors: Option<&'static str>,
     /// The feature that prevents shrinking the scenario by removing steps of its clients.
-    pub to_removing_steps: Option<&'static str>,
+    pub(crate) to_removing_steps: Option<&'static str>,
 }
 
 /// Returns the features of `scenario` that rule out shortcuts of the checker.

@@ -8,7 +8,7 @@ use dynamo_protocol::membership::Phase;
 use std::{fmt, str::FromStr};
 
 /// The maximum number of steps in a setup.
-pub const MAX_SETUP: usize = 32;
+pub(crate) const MAX_SETUP: usize = 32;
 
 /// One step of a scenario's `setup`, such as `crash 1` or `moving`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

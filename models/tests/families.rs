@@ -2,7 +2,7 @@
 //! which planted mistakes they detect.
 
 use dynamo_models::analyses::families::internal::{Draw, draws, pairs};
-use dynamo_models::analyses::families::{FAMILIES, SCENARIOS, sample};
+use dynamo_models::analyses::families::{SCENARIOS, sample};
 use dynamo_models::check::{Status, Verdict};
 use dynamo_models::scenario::internal::SCHEMA;
 use dynamo_models::scenario::{Fault, Move, Property, Scenario};
@@ -12,8 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 #[test]
 fn they_are_scenario_files_with_every_fault_and_every_guarantee() {
     let (mut faults, mut properties) = (BTreeSet::new(), BTreeSet::new());
-    for scenario in FAMILIES.iter().flat_map(|it| (0..SCENARIOS / 4).map(|seed| it.scenario(seed)))
-    {
+    for seed in 0..720 {
+        let scenario = Draw::of_generator(seed).scenario();
         assert_eq!(Scenario::parse(&scenario.to_toml(), "it").as_ref().ok(), Some(&scenario));
         faults.extend(scenario.faults.budgets.iter().map(|(fault, _)| fault));
         properties.extend(scenario.expect.iter().map(|(property, _)| *property));
@@ -83,9 +83,9 @@ fn the_generator_draws_each_command_and_a_second_operator() {
 
 #[test]
 fn the_same_seed_gives_the_same_runs_and_they_refute_nothing() {
-    for family in FAMILIES {
-        let [one, other] = [7, 7].map(|seed| family.sample(seed));
-        assert!(one.refuted.is_none() && one.steps > 0, "{}", family.name);
+    for seed in 0..18 {
+        let [one, other] = [seed, seed].map(|seed| Draw::of_generator(seed).test().sample);
+        assert!(one.refuted.is_none() && one.steps > 0, "{seed}");
         assert_eq!(one.steps, other.steps);
     }
 }
@@ -132,19 +132,21 @@ fn a_change_may_wait_for_an_operator_if_no_member_can_confirm_a_layout() {
 /// Shows that generated scenarios can fail: they find known bugs that they were not written for.
 #[test]
 fn their_runs_find_bugs_of_the_museum() {
-    for (name, decision, choice, property) in [
-        ("quorums", "store", "overwrite", Property::OnlyMerges),
-        ("hints", "hint-index", "in-memory", Property::Converges),
-        ("lost-disks", "while-refilling", "answers", Property::Regular),
+    for (decision, choice, property) in [
+        ("store", "overwrite", Property::OnlyMerges),
+        ("hint-index", "in-memory", Property::Converges),
+        ("while-refilling", "answers", Property::Regular),
     ] {
-        let family = FAMILIES.iter().find(|family| family.name == name).expect("a family");
         let refutes = |seed| {
-            let mut scenario = family.scenario(seed);
+            let mut scenario = Draw::of_generator(seed).scenario();
             assert!(scenario.cluster.policy.choose(decision, choice));
             scenario.expect.retain(|(asked, _)| *asked == property);
+            if scenario.expect.is_empty() {
+                return None;
+            }
             sample(&scenario, seed).refuted
         };
-        let report = (0..10 * SCENARIOS).find_map(refutes).unwrap_or_else(|| panic!("{decision}"));
+        let report = (0..100 * SCENARIOS).find_map(refutes).unwrap_or_else(|| panic!("{decision}"));
         let Verdict::Refuted(run) = &report.judgements[0].verdict else { panic!("{decision}") };
         let file = TraceFile::of(&Trace::new(&report.model, Some(property), run));
         assert_eq!(file.property.as_deref(), Some(property.name()));

@@ -78,7 +78,6 @@ fn stopped(
         }
         reports != moment || limit != Callback
     });
-    let check = check.early_bounds(|all, it| bounds.extend(all.iter().map(|one| (*one, it.runs))));
     let report = check.quick().run().unwrap();
     FULL_READINGS.set(0);
     for &(property, _) in &whole.model.scenario().expect {
@@ -193,17 +192,4 @@ fn no_limit_clears_a_bound_within_which_heartbeats_refute() {
     let large = scenario("nodes = 4, n = 3, r = 2, w = 2", "put cart@1, get cart", faults);
     assert!(is_refuted_within(&large, Property::ReadYourWrites, 1));
     stop_everywhere(&Scenario { expect: vec![(Property::ReadYourWrites, None)], ..large });
-}
-
-#[test]
-fn a_smaller_scenario_keeps_repair_and_deletes() {
-    use dynamo_models::analyses::shrink::{Keep, Tried, shrink};
-    let (steps, rest) = ("put k, get k, delete k, get k", "expect.converges = '?'");
-    let asked = scenario("nodes=3, n=2, r=1, w=1", steps, rest);
-    // `shrink` tries its smallest scenario first. Return that scenario as an error, which ends the
-    // search at once.
-    let smallest =
-        shrink(&asked, Keep::Steps, &mut |tried| Err::<Tried, _>(Box::new(tried.clone())))
-            .unwrap_err();
-    assert_eq!((smallest.cluster, smallest.clients[0].len()), (asked.cluster, 3));
 }

@@ -269,6 +269,7 @@ fn advice_comes_from_the_neighbours() {
     let advice = |name: &str, promise| -> Vec<(String, bool)> {
         let cluster = cluster(name);
         let remedies = remedies(
+            &|_| true,
             &cluster,
             promise,
             known(&cluster, promise).unwrap(),

@@ -35,8 +35,7 @@ mod lab {
     }
 }
 
-#[doc(hidden)]
-pub use dynamo_protocol::words::hex;
+pub(crate) use dynamo_protocol::words::hex;
 
 use anyhow::Context as _;
 use clap::{FromArgMatches as _, Parser, Subcommand};

@@ -25,8 +25,9 @@ pub struct Put {
     pub value: Option<Value>,
     /// The context from an earlier get. The put replaces the versions that this get returned.
     pub context: Option<Context>,
-    /// Request ids that this put's id must exceed; see [`Client::continue_after`]. The put also
-    /// gets a higher sequence number than each of these ids.
+    /// Request ids that this put's id must exceed, so that a reader can tell which of two siblings
+    /// was written later. The put also gets a higher sequence number than each of these ids. Its
+    /// id does not pass an id whose time is too far in the future, because nodes would refuse it.
     pub after: Vec<RequestId>,
 }
 

@@ -5,7 +5,7 @@
 //! clock gets a group of its own, and does not disturb the puts to the others.
 
 use super::session::Session;
-use dynamo_protocol::ids::{ClientId, RequestId};
+use dynamo_protocol::ids::ClientId;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
@@ -83,13 +83,5 @@ impl Sessions {
             self.groups[index].iter_mut().for_each(|session| session.outlive(*last));
             false
         });
-    }
-
-    /// Makes later requests get ids above `id`, unless the time in `id` is too far in the future.
-    /// Affects only the first session of each group, which serves the requests that are sent alone.
-    pub(super) fn continue_after(&mut self, id: RequestId) {
-        for group in &mut self.groups {
-            group[0].pass(id.client);
-        }
     }
 }

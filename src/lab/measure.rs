@@ -25,7 +25,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 /// The longest time between a put and its get, in milliseconds.
-pub const MAX_AFTER_MS: f64 = 10_000.0;
+pub(crate) const MAX_AFTER_MS: f64 = 10_000.0;
 
 #[derive(Args, Clone, Debug)]
 pub struct Options {

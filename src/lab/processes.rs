@@ -22,11 +22,11 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 const TRIES: usize = 5;
 
 /// A callback that changes a node's configuration before each start of the node.
-pub type Adjust = Box<dyn Fn(&mut NodeConfig) + Send>;
+pub(crate) type Adjust = Box<dyn Fn(&mut NodeConfig) + Send>;
 
 /// The node processes of a local cluster, including stopped ones. Dropping this value kills all
 /// running nodes.
-pub struct Processes {
+pub(crate) struct Processes {
     binary: PathBuf,
     folder: PathBuf,
     pub(crate) nodes: Vec<Node>,
@@ -58,7 +58,7 @@ pub fn examine(address: SocketAddr, digests: Digests, timeout: Duration) -> Resu
 impl Processes {
     /// Starts a new cluster on free ports, with data and logs in `folder`, which must be empty.
     /// Returns when all nodes answer, or when `stop` was set.
-    pub fn start(
+    pub(crate) fn start(
         binary: &Path,
         folder: &Path,
         plan: &Plan,
@@ -101,20 +101,20 @@ impl Processes {
         Ok(true)
     }
 
-    pub fn address(&self, node: usize) -> SocketAddr {
+    pub(crate) fn address(&self, node: usize) -> SocketAddr {
         self.nodes[node].address
     }
 
-    pub fn addresses(&self) -> Vec<SocketAddr> {
+    pub(crate) fn addresses(&self) -> Vec<SocketAddr> {
         self.nodes.iter().map(|node| node.address).collect()
     }
 
-    pub fn is_running(&self, node: usize) -> bool {
+    pub(crate) fn is_running(&self, node: usize) -> bool {
         self.nodes[node].process.is_some()
     }
 
     /// Kills a node with SIGKILL.
-    pub fn kill(&mut self, node: usize) -> Result<()> {
+    pub(crate) fn kill(&mut self, node: usize) -> Result<()> {
         let node = &mut self.nodes[node];
         if let Some(mut process) = node.process.take() {
             process.kill()?;
@@ -124,24 +124,24 @@ impl Processes {
     }
 
     /// Pauses a process (SIGSTOP), or resumes it (SIGCONT).
-    pub fn pause(&self, node: usize, is_paused: bool) -> Result<()> {
+    pub(crate) fn pause(&self, node: usize, is_paused: bool) -> Result<()> {
         let Some(process) = &self.nodes[node].process else { return Ok(()) };
         let signal = if is_paused { Signal::STOP } else { Signal::CONT };
         process.signal(signal)
     }
 
-    pub fn erase(&self, node: usize) -> Result<()> {
+    pub(crate) fn erase(&self, node: usize) -> Result<()> {
         let data = &self.nodes[node].config.data;
         fs::remove_dir_all(data).with_context(|| format!("cannot erase {}", data.display()))
     }
 
-    pub fn restart(&mut self, node: usize) -> Result<()> {
+    pub(crate) fn restart(&mut self, node: usize) -> Result<()> {
         self.begin(node, false)
     }
 
     /// Starts a node that is not a member yet, and returns its number. The caller must still add it
     /// to the cluster with `dynamo admin`.
-    pub fn add(&mut self) -> Result<usize> {
+    pub(crate) fn add(&mut self) -> Result<usize> {
         let node = self.nodes.len();
         let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).context("there is no free port")?;
         let (founder, address) = (&self.nodes[0].config, socket.local_addr()?);
@@ -153,12 +153,12 @@ impl Processes {
 
     /// Changes the membership as an operator would. Runs `dynamo admin` against the node `contact`
     /// three times: to clear the plan, to stage `step`, and to commit.
-    pub fn change_members(&self, contact: usize, step: &[&str]) -> Result<()> {
+    pub(crate) fn change_members(&self, contact: usize, step: &[&str]) -> Result<()> {
         [&["clear"][..], step, &["commit"]].iter().try_for_each(|it| self.admin(contact, it))
     }
 
     /// Runs `dynamo admin` against the node `contact`.
-    pub fn admin(&self, contact: usize, arguments: &[&str]) -> Result<()> {
+    pub(crate) fn admin(&self, contact: usize, arguments: &[&str]) -> Result<()> {
         let (mut command, contact) =
             (Command::new(&self.binary), self.address(contact).to_string());
         let output = command.arg("admin").args(arguments).args(["--node", &contact]).output()?;
@@ -168,7 +168,7 @@ impl Processes {
     }
 
     /// Stops all nodes gracefully, and waits for them.
-    pub fn stop(&mut self) -> Result<()> {
+    pub(crate) fn stop(&mut self) -> Result<()> {
         let running = self.nodes.iter_mut().filter_map(|node| node.process.as_mut());
         running.for_each(NodeProcess::request_stop);
         for (number, node) in self.nodes.iter_mut().enumerate() {

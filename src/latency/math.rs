@@ -83,7 +83,7 @@ pub fn exp(x: f64) -> f64 {
 
 /// The quantile of the standard normal distribution at `p` in (0, 1), by P. Acklam's rational
 /// approximations. The relative error is below 1.2e-9.
-pub fn normal_quantile(p: f64) -> f64 {
+pub(crate) fn normal_quantile(p: f64) -> f64 {
     const CENTRE: [[f64; 6]; 2] = [
         [
             -3.969_683_028_665_376e1,

@@ -20,17 +20,17 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 /// The longest time for which a datagram may be held back, in milliseconds.
-pub const MAX_REORDER_MS: u64 = 1_000;
+pub(crate) const MAX_REORDER_MS: u64 = 1_000;
 
 /// The longest injected latency, in milliseconds. A message that would take longer is dropped. The
 /// limit has two reasons. First, tombstone removal assumes that every message arrives within
 /// [`MIN_REAP_MS`](super::config::MIN_REAP_MS), even if reordering adds [`MAX_REORDER_MS`] to the
 /// latency. Second, the transfer of a large frame gives up after 2 s without progress
 /// (`wire/transfers.rs`).
-pub const MAX_LATENCY_MS: f64 = 2_000.0;
+pub(crate) const MAX_LATENCY_MS: f64 = 2_000.0;
 
 /// The largest clock error that can be injected, in milliseconds: one year.
-pub const MAX_CLOCK_ERROR_MS: u64 = 365 * 86_400_000;
+pub(crate) const MAX_CLOCK_ERROR_MS: u64 = 365 * 86_400_000;
 
 /// The maximum number of datagrams held back at a time. Further ones pass without delay.
 const MAX_HELD: usize = 16 * 1024;

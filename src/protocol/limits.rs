@@ -60,7 +60,7 @@ pub const MAX_ROOTS: usize = 48;
 
 /// The maximum number of Merkle trees that a node starts to compare after one `Roots` message. If
 /// more trees differ, the next round of anti-entropy compares them.
-pub const MAX_COMPARED_RANGES: usize = 8;
+pub(crate) const MAX_COMPARED_RANGES: usize = 8;
 
 /// The number of tombstones in a small vote. (Nodes vote to agree that tombstones can be removed.)
 /// A node falls back to this size after a larger vote has failed, because nodes of earlier releases
@@ -85,7 +85,7 @@ pub const SWEEP_BATCH: usize = 64;
 /// spare the counters written since the crash, so the node remembers up to this many of their keys.
 /// During the scan, any further key may lose its counter at each put. That is safe, but adds an
 /// entry to the key's version vector.
-pub const MAX_RENEWED: usize = 64 * 1024;
+pub(crate) const MAX_RENEWED: usize = 64 * 1024;
 
 /// The maximum number of steps in an operator's plan to change the layout.
 pub const MAX_STAGED: usize = 256;
@@ -101,7 +101,7 @@ pub const MAX_WATCHED: usize = 128 * 1024;
 
 /// The maximum number of times that a member may be declared down or up during one layout change.
 /// Without the limit, a forged message could exhaust the counter.
-pub const MAX_DECLARATIONS: u32 = 1 << 20;
+pub(crate) const MAX_DECLARATIONS: u32 = 1 << 20;
 
 /// The limit on the bytes of values that a node reads in one step of a background scan: the cleanup
 /// after a layout change, or the rebuild of its indexes. The step ends once the limit is reached.

@@ -110,23 +110,8 @@ impl Drop for Place {
 
 impl Gateway {
     /// Creates a gateway. Fails if the settings cannot be used, for example if a TLS file cannot be
-    /// read, or if the nodes belong to different clusters.
-    pub fn new(settings: Settings) -> Result<Gateway> {
-        Gateway::with_addresses(settings, None)
-    }
-
-    /// Like [`Gateway::new`], but serves only the cluster called `name`. That is either the `name`
-    /// in the cluster's table `[cluster]`, or the cluster's id. Fails if all nodes that answer
-    /// belong to other clusters.
-    pub fn for_cluster(settings: Settings, name: &str) -> Result<Gateway> {
-        Gateway::with_addresses(settings, Some(name))
-    }
-
-    fn with_addresses(settings: Settings, cluster: Option<&str>) -> Result<Gateway> {
-        let hosts = Vec::from_iter(settings.nodes.iter().copied().map(Host::Literal));
-        Gateway::with_hosts(settings, &hosts, cluster, |_| ())
-    }
-
+    /// read, or if the nodes belong to different clusters. With `cluster`, a name or an id, the
+    /// gateway serves only that cluster.
     fn with_hosts(
         mut settings: Settings,
         hosts: &[Host],

@@ -63,7 +63,7 @@ impl fmt::Display for Counters {
 }
 
 /// Returns the name of the counter for a `Note`, an event that the protocol core reports.
-pub fn of_note(note: Note) -> &'static str {
+pub(crate) fn of_note(note: Note) -> &'static str {
     match note {
         Note::Siblings(_) => "siblings",
         Note::Repaired(_) => "repaired",

@@ -30,7 +30,7 @@ pub fn parse<T: DeserializeOwned>(
 
 /// Like [`parse`], but parses the table named `extra` separately, as an `Extra`. This lets the file
 /// format get a new table, although `T` is a released type that cannot get a new field.
-pub fn parse_with_extra<T: DeserializeOwned, Extra: DeserializeOwned>(
+pub(crate) fn parse_with_extra<T: DeserializeOwned, Extra: DeserializeOwned>(
     file: &Path,
     text: &str,
     extra: Option<&str>,

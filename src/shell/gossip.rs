@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use std::ops::Add;
 use std::time::Duration;
 
-pub const FASTEST: Duration = Duration::from_millis(50);
+pub(crate) const FASTEST: Duration = Duration::from_millis(50);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -23,7 +23,7 @@ pub enum Pace {
 
 /// The gossip clock of one node. `T` is a point in real or simulated time.
 #[derive(Debug)]
-pub struct GossipClock<T> {
+pub(crate) struct GossipClock<T> {
     pace: Pace,
     /// The interval between gossip messages while the membership does not change.
     slow: Duration,
@@ -38,31 +38,31 @@ pub struct GossipClock<T> {
 impl<T: Copy + Ord + Add<Duration, Output = T>> GossipClock<T> {
     /// Creates a gossip clock that ticks first at `first`. `slow` is its interval while the
     /// membership does not change.
-    pub fn new(pace: Pace, slow: Duration, first: T) -> GossipClock<T> {
+    pub(crate) fn new(pace: Pace, slow: Duration, first: T) -> GossipClock<T> {
         let (interval, candidates) = (slow, Vec::new());
         GossipClock { pace, slow, interval, next: first, candidates, is_stirred: false }
     }
 
     /// Adds `peer` to the candidates for gossip.
-    pub fn add(&mut self, peer: NodeId) {
+    pub(crate) fn add(&mut self, peer: NodeId) {
         if let Err(index) = self.candidates.binary_search(&peer) {
             self.candidates.insert(index, peer);
         }
     }
 
     /// Removes `peer` from the gossip candidates. Returns whether it was a candidate.
-    pub fn remove(&mut self, peer: NodeId) -> bool {
+    pub(crate) fn remove(&mut self, peer: NodeId) -> bool {
         let index = self.candidates.binary_search(&peer);
         index.map(|index| self.candidates.remove(index)).is_ok()
     }
 
     /// When the clock ticks next; `None` if there is no peer to gossip with.
-    pub fn next_deadline(&self) -> Option<T> {
+    pub(crate) fn next_deadline(&self) -> Option<T> {
         (!self.candidates.is_empty()).then_some(self.next)
     }
 
     /// Records that the membership has changed. With the adaptive pace, the next tick comes early.
-    pub fn stir(&mut self, now: T) {
+    pub(crate) fn stir(&mut self, now: T) {
         self.is_stirred = true;
         if self.pace == Pace::Adaptive {
             self.next = self.next.min(now + self.fastest());
@@ -71,7 +71,7 @@ impl<T: Copy + Ord + Add<Duration, Output = T>> GossipClock<T> {
 
     /// Returns the peer to gossip with, or `None` if no gossip is due. `draw(n)` must return a
     /// random number below `n`. `is_changing` says whether a layout change is in progress.
-    pub fn tick(
+    pub(crate) fn tick(
         &mut self,
         now: T,
         is_changing: bool,

@@ -17,7 +17,7 @@ const RESULTS: [&str; 3] = ["ok", "refused", "failed"];
 
 /// Counts and latencies of the answered requests of one kind, get or put.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Requests {
+pub(crate) struct Requests {
     results: [u64; RESULTS.len()],
     buckets: [u64; BOUNDS_US.len() + 1],
     sum: Duration,

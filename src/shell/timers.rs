@@ -27,14 +27,14 @@ impl<T: Copy + Ord> Timers<T> {
     }
 
     /// Stops `timer`. Returns whether it was running.
-    pub fn cancel(&mut self, timer: Timer) -> bool {
+    pub(crate) fn cancel(&mut self, timer: Timer) -> bool {
         let deadline = self.deadlines.remove(&timer);
         deadline.is_some_and(|deadline| self.queue.remove(&(deadline, timer)))
     }
 
     /// Makes `timer` fire sooner, at `deadline`. Does nothing if the timer is not set, or is
     /// already due by then.
-    pub fn bring_forward(&mut self, timer: Timer, deadline: T) {
+    pub(crate) fn bring_forward(&mut self, timer: Timer, deadline: T) {
         if self.deadlines.get(&timer).is_some_and(|set| *set > deadline) {
             self.set(timer, deadline);
         }

@@ -14,17 +14,14 @@ const MAX_NODES: usize = 5;
 /// The maximum number of commands that a scenario allows for one operator.
 const MAX_ORDERS: usize = 6;
 
-/// Generates a scenario, with `title` as the random seed. It retries until the scenario is valid
-/// and its TOML text contains each string in `features`.
-pub(super) fn scenario(title: &str, features: &[&str]) -> Scenario {
+/// Generates a scenario, with `title` as the random seed.
+pub(super) fn scenario(title: &str) -> Scenario {
     let rng = &mut Rng(fingerprint(&title));
     loop {
         let text = file(rng);
         // Retry if parsing fails. Some random combinations are invalid, such as a consistency level
         // that asks for more than N replicas.
-        if features.iter().all(|feature| text.contains(feature))
-            && let Ok(scenario) = Scenario::parse(&text, title)
-        {
+        if let Ok(scenario) = Scenario::parse(&text, title) {
             return guarantees::expecting(Scenario { title: title.into(), ..scenario });
         }
     }

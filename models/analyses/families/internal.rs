@@ -64,7 +64,7 @@ impl Draw {
 
     pub fn scenario(&self) -> Scenario {
         match self.source {
-            Source::Generator => generator::scenario(&format!("Generated: {}", self.seed), &[]),
+            Source::Generator => generator::scenario(&format!("Generated: {}", self.seed)),
             Source::Kind(kind) => kind.scenario(self.seed),
             Source::Pair(pair) => pairs::scenario(pair),
         }

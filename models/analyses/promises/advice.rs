@@ -56,19 +56,8 @@ pub(crate) fn cost(key: &str, value: &Given) -> Option<&'static str> {
 ///
 /// A change is not suggested if it is known to break another guarantee of the cluster. There is one
 /// exception: last-writer-wins may be suggested for `linearizable`, although it breaks
-/// `concurrent-writes`.
+/// `concurrent-writes`. Only clusters for which `is_possible` is true are suggested.
 pub fn remedies(
-    cluster: &Cluster,
-    promise: Promise,
-    now: &[FaultCounts],
-    limits: Limits,
-    report: &mut dyn FnMut(&Progress) -> bool,
-) -> Vec<Remedy> {
-    remedies_among(&|_| true, cluster, promise, now, limits, report)
-}
-
-/// Like [`remedies`], but suggests only clusters for which `is_possible` is true.
-pub(super) fn remedies_among(
     is_possible: &dyn Fn(&Cluster) -> bool,
     cluster: &Cluster,
     promise: Promise,

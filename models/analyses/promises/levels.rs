@@ -34,7 +34,7 @@ pub enum Question {
 pub struct LevelAnswer {
     pub question: Question,
     /// The fraction of all keys, from 0 to 1, for which the answer to the question is no.
-    pub broken_for: f64,
+    pub(crate) broken_for: f64,
 }
 
 const LOCAL: Count = Count::LocalQuorum;

@@ -28,7 +28,8 @@ pub mod zones;
 
 pub use crate::guarantees::proved::{Proved, proved};
 pub use crate::guarantees::rules::broken_by as by_rule;
-pub use crate::guarantees::settled::{LARGEST_SEARCHED, Source, is_settled, known};
+pub(crate) use crate::guarantees::settled::LARGEST_SEARCHED;
+pub use crate::guarantees::settled::{Source, is_settled, known};
 pub use crate::guarantees::sizes::{enough_nodes, smallest, without_bystanders};
 pub use crate::guarantees::{Promise, table};
 pub use advice::{Remedy, changes, remedies};

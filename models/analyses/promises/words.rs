@@ -94,7 +94,7 @@ impl Answer {
         };
         let mut remedies = match &answer.broken_by {
             Some(ways) if !ways.is_empty() && most <= 1 => {
-                super::advice::remedies_among(is_possible, cluster, promise, ways, limits, report)
+                super::advice::remedies(is_possible, cluster, promise, ways, limits, report)
             }
             _ => Vec::new(),
         };

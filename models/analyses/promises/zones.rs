@@ -38,20 +38,6 @@ impl Zones {
         }
         Zones(zones)
     }
-
-    fn number(&self, node: NodeId) -> usize {
-        self.0.iter().position(|(_, members)| members.contains(&node)).unwrap_or(0)
-    }
-
-    /// The number of `nodes` that share a zone with `node`.
-    fn beside(&self, node: NodeId, nodes: &[NodeId]) -> usize {
-        shared(&self.0[self.number(node)].1, nodes)
-    }
-
-    /// The largest number of `nodes` in one zone.
-    fn most_together(&self, nodes: &[NodeId]) -> usize {
-        self.0.iter().map(|(_, zone)| shared(zone, nodes)).max().unwrap_or(0)
-    }
 }
 
 fn shared(zone: &[NodeId], nodes: &[NodeId]) -> usize {
@@ -91,40 +77,6 @@ pub fn answers(settings: &Settings, layout: &Layout) -> Vec<ZoneAnswer> {
         ZoneAnswer { property, broken_by: (!others.is_empty()).then(|| others.remove(0)), others }
     };
     [Property::DurableF, Property::AvailableWrites, Property::AvailableReads].map(answer).into()
-}
-
-/// Chooses nodes for a small test cluster that reacts to the loss of a zone like the real cluster.
-/// Returns a list of members, most important first, and how many of them the test cluster needs at
-/// least. Returns `None` if no member has a zone.
-///
-/// The list starts with the owners of the worst key: the key with the most copies in one zone. The
-/// owners in that zone come first. Each further member comes from the zone that has the fewest
-/// members in the list so far. The minimum includes at least one non-owner, if there is one. With
-/// sloppy quorums it includes enough non-owners to leave a quorum after the loss of a zone.
-pub fn representatives(settings: &Settings, layout: &Layout) -> Option<(Vec<Member>, usize)> {
-    if !has_zones(layout) {
-        return None;
-    }
-    let (ring, zones) = (Ring::new(layout), Zones::of(layout));
-    let lists = ring.ranges().filter(|(size, _)| *size > 0).map(|(_, list)| list);
-    let worst = lists.max_by_key(|list| zones.most_together(list.primaries()))?;
-    let mut chosen = worst.primaries().to_vec();
-    chosen.sort_by_key(|&node| (std::cmp::Reverse(zones.beside(node, worst.primaries())), node));
-    let mut others: Vec<NodeId> = worst.fallbacks().collect();
-    while chosen.len() < crate::scenario::MAX_NODES.into()
-        && let Some(next) = (0..others.len()).min_by_key(|&it| zones.beside(others[it], &chosen))
-    {
-        chosen.push(others.remove(next));
-    }
-    let quorum = settings.w.max(answers_needed(settings, Property::AvailableReads));
-    let is_enough = |count: &usize| {
-        let left = count - zones.most_together(&chosen[..*count]);
-        settings.quorum == Quorum::Strict || left >= quorum.into()
-    };
-    let mut counts = usize::from(settings.n) + 1..chosen.len();
-    let needed = counts.find(is_enough).unwrap_or(chosen.len());
-    let member = |id: &NodeId| layout.members().iter().find(|member| member.id == *id).cloned();
-    Some((chosen.iter().filter_map(member).collect(), needed))
 }
 
 pub(super) fn share_of_keys(share: f64) -> String {

@@ -153,8 +153,6 @@ pub struct Known {
     pub finished: usize,
     /// The number of all placements, that is, of the assignments of the keys to nodes.
     pub placements: usize,
-    /// The theorem that covers the goal, if the goal is a property without a verdict.
-    pub theorem: Option<Theorem>,
     /// An explanation of the run that reaches the goal, if the scenario expects no such run.
     pub surprise: Option<String>,
 }
@@ -172,13 +170,11 @@ impl Query<'_> {
                 goals.push(*goal);
             }
         }
-        let followed_steps = self.followed_steps();
-        goals.into_iter().map(|goal| self.known_of(goal, followed_steps)).collect()
+        goals.into_iter().map(|goal| self.known_of(goal)).collect()
     }
 
-    /// Returns the status of `goal`. `followed_steps` is the number of steps in which the protocol
-    /// code was seen to follow the proved model, or `None` if no theorem can apply.
-    fn known_of(&self, goal: Goal, followed_steps: Option<u64>) -> Known {
+    /// Returns the status of `goal`.
+    fn known_of(&self, goal: Goal) -> Known {
         // For every kind of goal, `Refuted` means that a run reaches the goal, and `Holds` means
         // that no run does. The user reads other words, which depend on the kind of goal.
         let (word_with_run, word_without_run) = match goal {
@@ -206,17 +202,8 @@ impl Query<'_> {
                 }
             }
         };
-        let theorem = if is_open { Theorem::of(self.scenario, goal, followed_steps) } else { None };
         let surprise = self.surprise(goal);
-        Known {
-            name: goal.name(self.scenario),
-            words,
-            is_open,
-            finished,
-            placements,
-            theorem,
-            surprise,
-        }
+        Known { name: goal.name(self.scenario), words, is_open, finished, placements, surprise }
     }
 
     /// Explains the first run that was found for `goal`, if the scenario expects no such run.

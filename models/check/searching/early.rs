@@ -5,22 +5,14 @@ use super::rounds::Event;
 use crate::check::planning::goal::Goal;
 use crate::check::planning::query::{Query, Task};
 use crate::check::planning::record::{End, Record};
-use crate::check::{Cleared, Finding, Judgement, Method, Runs};
-use crate::scenario::Property;
+use crate::check::{Finding, Runs};
 
-type OnVerdict<'a> = dyn FnMut(&Judgement, Method) + 'a;
-type OnBound<'a> = dyn FnMut(&[Property], &Cleared) + 'a;
 type OnFinding<'a> = dyn FnMut(&Finding) + 'a;
 type OnStatus<'a> = dyn FnMut(&Query<'_>) + 'a;
 
 /// The caller's functions for early results, and what has been announced so far.
 #[derive(Default)]
 pub(crate) struct Early<'a> {
-    /// Receives each verdict on a property, as soon as it is final.
-    pub(crate) verdicts: Option<Box<OnVerdict<'a>>>,
-    /// Receives a bound on delays that a search has just completed in one placement, and the
-    /// properties that have no violation within that bound.
-    pub(crate) bounds: Option<Box<OnBound<'a>>>,
     /// Receives the query during and after each search, so that the caller can print the status.
     pub(crate) status: Option<Box<OnStatus<'a>>>,
     /// Receives each new result for a property that a user has written in Rust.
@@ -62,38 +54,13 @@ impl Early<'_> {
             query.tasks.iter().flat_map(|any_task| any_task.goals.clone()).collect()
         };
         self.is_large = true;
-        self.announce_bound(query, task, record);
         for goal in goals {
             self.announce_goal(query, task, record, goal);
         }
     }
 
-    /// If `record` is of a search with a bound on delays, announces the properties that are now
-    /// known to have no violation up to exactly that bound, in the placement of `task`.
-    fn announce_bound(&mut self, query: &Query<'_>, task: &Task, record: &Record) {
-        let Some(on_bound) = &mut self.bounds else { return };
-        let Some(delays) = record.plan.search.delays() else { return };
-        let runs = Runs::UpTo(delays);
-        let mut properties: Vec<Property> = Vec::new();
-        for &goal in &record.cleared {
-            if let Goal::Violation(property) = goal
-                && query.cleared(task, goal) == runs
-            {
-                properties.push(property);
-            }
-        }
-        if properties.is_empty() {
-            return;
-        }
-        let placement = task.model.placement();
-        let cleared =
-            Cleared { placement, runs, delays_without_heartbeats: None, small_change: None };
-        on_bound(&properties, &cleared);
-    }
-
-    /// Announces the verdict on `goal` once, when it is final. For a property that a user has
-    /// written in Rust, it also announces progress: the search of `record` has ruled the goal out
-    /// in some set of runs.
+    /// Announces news on `goal`, if a user has written it in Rust. The news is its final verdict, or
+    /// that the search of `record` has ruled the goal out in some set of runs.
     fn announce_goal(&mut self, query: &Query<'_>, task: &Task, record: &Record, goal: Goal) {
         let (_, deciding_method) = query.verdict(goal);
         if self.announced.contains(&goal) {
@@ -107,10 +74,8 @@ impl Early<'_> {
             on_finding(&query.user_finding(goal));
         }
         // An inconclusive verdict has no method, and a later search may still change it.
-        let Some(method) = deciding_method else { return };
-        self.announced.push(goal);
-        if let (Goal::Violation(_), Some(on_verdict)) = (goal, &mut self.verdicts) {
-            on_verdict(&query.judgement(goal), method);
+        if deciding_method.is_some() {
+            self.announced.push(goal);
         }
     }
 }

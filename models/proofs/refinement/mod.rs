@@ -195,8 +195,7 @@ impl Step<'_> {
 
     /// Like [`Step::check`], but the layout may change. `before` is the result of [`Node::layouts`]
     /// before the step.
-    #[doc(hidden)]
-    pub fn check_from(&self, before: Option<Layouts>) -> Result<(), Deviation> {
+    pub(crate) fn check_from(&self, before: Option<Layouts>) -> Result<(), Deviation> {
         self.check_within(before, &|_| Horizons::default())
     }
 

@@ -12,14 +12,6 @@ pub fn listen(address: SocketAddr) -> Result<TcpListener, ExplorerError> {
     TcpListener::bind(address).map_err(|error| ExplorerError::Address { address, error })
 }
 
-/// Returns an address that is free now. If the port of `address` is 0, the system chooses a free
-/// port. Another process may take the port before the caller binds it. To avoid that race, use
-/// [`listen`].
-#[doc(hidden)]
-pub fn free_address(address: SocketAddr) -> Result<SocketAddr, ExplorerError> {
-    listen(address)?.local_addr().map_err(|error| ExplorerError::Address { address, error })
-}
-
 /// A port that is reserved for Stateright's server. We must choose the port in advance, because
 /// that server neither accepts a bound listener nor reports which port it binds.
 ///

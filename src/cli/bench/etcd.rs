@@ -13,7 +13,7 @@ pub const MAX_VALUE_BYTES: u32 = 16_000;
 const CREDIT: u32 = 1 << 30;
 
 #[derive(Clone, Default)]
-pub struct Etcd {
+pub(crate) struct Etcd {
     requests: u32,
     /// Whether the current response contains a gRPC message. An error response has only headers.
     has_message: bool,

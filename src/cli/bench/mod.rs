@@ -6,7 +6,7 @@
 //! loop finds the highest rate, but hides stalls.
 
 pub mod etcd;
-pub mod plot;
+pub(crate) mod plot;
 pub mod redis;
 pub mod stores;
 mod workload;
@@ -25,7 +25,7 @@ use stores::Store;
 use workload::Ranks;
 
 /// The prefix of all keys that the benchmark writes.
-pub const PREFIX: &str = "dynamo-bench:";
+pub(crate) const PREFIX: &str = "dynamo-bench:";
 
 const MAX_SCAN: usize = 100;
 
@@ -67,7 +67,7 @@ pub struct Load {
 
 /// Counts and latencies of one kind of operation. The latencies include failed operations.
 pub struct Tally {
-    pub latency_us: Histogram<u64>,
+    pub(crate) latency_us: Histogram<u64>,
     pub failed: u64,
     pub error: Option<String>,
 }
@@ -92,17 +92,17 @@ fn key(number: u64) -> String {
     format!("{PREFIX}{:016x}", number.wrapping_mul(0x9e37_79b9_7f4a_7c15))
 }
 
-pub struct Bench<'a> {
-    pub load: &'a Load,
-    pub stop: &'a AtomicBool,
+pub(crate) struct Bench<'a> {
+    pub(crate) load: &'a Load,
+    pub(crate) stop: &'a AtomicBool,
     /// The progress bar, which advances by one for each operation.
-    pub progress: &'a indicatif::ProgressBar,
+    pub(crate) progress: &'a indicatif::ProgressBar,
 }
 
 impl Bench<'_> {
     /// Opens the connections before the measurement. Each client reads several keys, because a
     /// partition-aware client picks the node by the key.
-    pub fn warm_up(&self, clients: &mut [Box<dyn Store>]) -> Result<()> {
+    pub(crate) fn warm_up(&self, clients: &mut [Box<dyn Store>]) -> Result<()> {
         let read = |store: &mut dyn Store| {
             (0..WARM_UP_READS)
                 .take_while(|_| !self.stop.load(Relaxed))
@@ -112,7 +112,7 @@ impl Bench<'_> {
     }
 
     /// Writes every key once.
-    pub fn fill(&self, clients: &mut [Box<dyn Store>]) -> Result<()> {
+    pub(crate) fn fill(&self, clients: &mut [Box<dyn Store>]) -> Result<()> {
         let (next, value) = (AtomicU64::new(0), self.value());
         let fill = |store: &mut dyn Store| {
             while let number = next.fetch_add(1, Relaxed)
@@ -128,7 +128,7 @@ impl Bench<'_> {
         in_parallel(clients, &fill).into_iter().collect()
     }
 
-    pub fn measure(&self, clients: &mut [Box<dyn Store>]) -> Outcome {
+    pub(crate) fn measure(&self, clients: &mut [Box<dyn Store>]) -> Outcome {
         let (load, value, keys) = (self.load, self.value(), Keys::new(self.load));
         let (next, length) = (AtomicU64::new(0), Duration::from_secs_f64(load.seconds));
         let (began, longest) = (Instant::now(), length + length.max(MIN_GRACE));

@@ -7,7 +7,7 @@ use plotters::prelude::*;
 /// The highest percentile in the plot, as a number of nines: 4 means 99.99 %.
 const NINES: u32 = 4;
 
-pub fn svg(title: &str, outcome: &Outcome) -> anyhow::Result<String> {
+pub(crate) fn svg(title: &str, outcome: &Outcome) -> anyhow::Result<String> {
     plot::svg((800, 500), |area| draw(area, title, outcome))
 }
 

@@ -6,7 +6,7 @@ use redis_protocol::resp2::decode::decode;
 use redis_protocol::resp2::types::OwnedFrame;
 
 #[derive(Clone)]
-pub struct Redis {
+pub(crate) struct Redis {
     replicas: u8,
     /// The number of replies that Redis has yet to send for the current request.
     awaited: u8,
@@ -14,7 +14,7 @@ pub struct Redis {
 
 impl Redis {
     /// Creates a Redis client whose writes each wait for `replicas` replicas.
-    pub fn new(replicas: u8) -> Redis {
+    pub(crate) fn new(replicas: u8) -> Redis {
         Redis { replicas, awaited: 0 }
     }
 }

@@ -72,7 +72,7 @@ pub enum Request<'a> {
 }
 
 /// The sans-I/O wire protocol of a connection to Redis or etcd.
-pub trait Protocol: Clone + Send {
+pub(crate) trait Protocol: Clone + Send {
     fn request(&mut self, key: &str, request: Request<'_>) -> Result<Vec<u8>>;
 
     /// Consumes received bytes from `input`, and appends the bytes to send back to `reply`. Returns
@@ -81,7 +81,7 @@ pub trait Protocol: Clone + Send {
 }
 
 /// A client of Redis or etcd. It reconnects after a failure.
-pub struct Remote<P> {
+pub(crate) struct Remote<P> {
     address: SocketAddr,
     timeout: Duration,
     fresh: P,
@@ -92,7 +92,7 @@ pub struct Remote<P> {
 }
 
 impl<P: Protocol> Remote<P> {
-    pub fn new(address: SocketAddr, timeout: Duration, fresh: P) -> Remote<P> {
+    pub(crate) fn new(address: SocketAddr, timeout: Duration, fresh: P) -> Remote<P> {
         Remote { address, timeout, fresh, open: None, buffer: vec![0; 16 << 10] }
     }
 

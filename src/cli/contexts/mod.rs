@@ -28,7 +28,6 @@ use dynamo_protocol::versions::Context;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use std::{env, fs, io};
@@ -37,7 +36,7 @@ use std::{env, fs, io};
 /// because this process cannot see whether their terminals are still open.
 const FOREIGN_FOLDERS_STAY: Duration = Duration::from_secs(7 * 24 * 3600);
 
-pub struct Contexts {
+pub(crate) struct Contexts {
     /// The file in which a get saves its context; `None` if contexts are not saved.
     file: Option<PathBuf>,
     /// The ancestor processes of this command. Empty if the user named the context file.
@@ -46,10 +45,10 @@ pub struct Contexts {
     key: String,
 }
 
-pub struct Loaded {
-    pub context: Context,
+pub(crate) struct Loaded {
+    pub(crate) context: Context,
     /// The cluster that the context was read from, if known.
-    pub cluster: Option<String>,
+    pub(crate) cluster: Option<String>,
     stores: BTreeMap<String, u64>,
     file: PathBuf,
 }
@@ -82,13 +81,6 @@ struct ContextFile {
 }
 
 impl Contexts {
-    /// Locates the saved contexts of `key` in the cluster of `nodes`. If the user named a `file`,
-    /// the context is saved there. Otherwise it is saved in the user's state folder, or not at all
-    /// if `is_kept` is false.
-    pub fn new(file: Option<&Path>, is_kept: bool, nodes: &[SocketAddr], key: &str) -> Contexts {
-        Contexts::of_hosts(file, is_kept, nodes.iter().map(SocketAddr::to_string).collect(), key)
-    }
-
     /// Like `new`, but takes the nodes' addresses as the user wrote them, without resolving host
     /// names. A name may resolve to different addresses for the get and the put, and the put would
     /// then not find the saved context.
@@ -113,18 +105,18 @@ impl Contexts {
         contexts
     }
 
-    pub fn are_kept(&self) -> bool {
+    pub(crate) fn are_kept(&self) -> bool {
         self.file.is_some()
     }
 
     /// Whether contexts are saved for the calling shell or script. False if the user specified a
     /// context file.
-    pub fn are_of_callers(&self) -> bool {
+    pub(crate) fn are_of_callers(&self) -> bool {
         !self.callers.is_empty()
     }
 
     /// The context that this command may use; `None` if there is none.
-    pub fn load(&self) -> Result<Option<Loaded>> {
+    pub(crate) fn load(&self) -> Result<Option<Loaded>> {
         let Some(file) = self.file.clone() else { return Ok(None) };
         if !self.callers.is_empty() {
             return Ok(self.nearest());
@@ -177,15 +169,6 @@ impl Contexts {
         Some(state_folder()?.join("contexts").join(terminal).join(&key[..32]))
     }
 
-    pub fn store(&self, context: &Context) -> Result<()> {
-        self.store_from(context, None)
-    }
-
-    /// Saves `context`, together with the identity of the `cluster` that it was read from.
-    pub fn store_from(&self, context: &Context, cluster: Option<String>) -> Result<()> {
-        self.store_with(context, Origin { cluster, ..Origin::default() })
-    }
-
     pub(crate) fn store_with(&self, context: &Context, origin: Origin) -> Result<()> {
         let Some(file) = &self.file else { return Ok(()) };
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
@@ -220,7 +203,7 @@ impl Contexts {
     /// Deletes the key's saved contexts that belong to this script or shell. A get calls this
     /// first: if the get fails, the next put must not replace the values that an earlier get
     /// returned. Also deletes contexts that no program can use any more.
-    pub fn forget(&self) {
+    pub(crate) fn forget(&self) {
         if self.callers.is_empty() {
             if let Ok(Some(old)) = self.load() {
                 let _ = fs::remove_file(old.file);
@@ -242,7 +225,7 @@ impl Contexts {
     }
 
     /// Deletes a saved context after a put has used it.
-    pub fn clear(&self, Loaded { file, .. }: &Loaded) {
+    pub(crate) fn clear(&self, Loaded { file, .. }: &Loaded) {
         // A failure to remove the file is harmless. A later put would reuse the old context, which
         // cannot replace any newer value.
         let _ = fs::remove_file(file);

@@ -16,13 +16,13 @@ const FORMAT: u64 = 1;
 /// A key or value in JSON: written as text if it is valid UTF-8.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(untagged, expecting = "a key or value must be a string, or {\"base64\": \"...\"}")]
-pub enum Bytes {
+pub(crate) enum Bytes {
     Text(String),
     Binary { base64: String },
 }
 
 impl Bytes {
-    pub fn of(bytes: &[u8]) -> Bytes {
+    pub(crate) fn of(bytes: &[u8]) -> Bytes {
         match str::from_utf8(bytes) {
             Ok(text) => Bytes::Text(text.into()),
             Err(_) => Bytes::Binary { base64: BASE64_STANDARD.encode(bytes) },

@@ -6,7 +6,7 @@
 mod line;
 mod reader;
 
-pub use line::Bytes;
+pub(crate) use line::Bytes;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use dynamo_node::client::internal::{Horizons, called_by, scan_within};
@@ -17,13 +17,13 @@ use line::{Entry, Head, Line};
 use reader::Text;
 use std::io::BufRead;
 
-pub struct Export {
+pub(crate) struct Export {
     /// The first line of the export; `None` once it is written.
     head: Option<Head>,
     /// The keys that remain to be exported; `None` once the last line is written.
     span: Option<Span>,
     horizons: Horizons,
-    pub keys: u64,
+    pub(crate) keys: u64,
 }
 
 /// Returns the text that identifies the cluster in an export's first line:
@@ -45,7 +45,7 @@ fn is_same_source(begun: &str, present: &str) -> bool {
 }
 
 impl Export {
-    pub fn new(cluster: &Bulk, prefix: &str) -> Export {
+    pub(crate) fn new(cluster: &Bulk, prefix: &str) -> Export {
         let head = Head { cluster: source(cluster), prefix: prefix.into() };
         let span = Some(Span::of(Key::from(prefix)));
         Export { head: Some(head), span, horizons: Horizons::default(), keys: 0 }
@@ -54,7 +54,7 @@ impl Export {
     /// Reads the `file` of an interrupted export, and prepares to continue after its last complete
     /// line. Returns the total length of the complete lines in bytes. The caller must truncate the
     /// file to that length.
-    pub fn resume(&mut self, file: &mut dyn BufRead, cluster: &mut Bulk) -> Result<u64> {
+    pub(crate) fn resume(&mut self, file: &mut dyn BufRead, cluster: &mut Bulk) -> Result<u64> {
         let (mut length, mut last) = (0, None);
         while let Some(span) = &mut self.span {
             let text = Text::read(file)?;
@@ -97,7 +97,7 @@ impl Export {
 
     /// Reads the next page of keys and returns its lines. Returns `None` once the export is
     /// complete.
-    pub fn step(&mut self, cluster: &mut Bulk) -> Result<Option<String>> {
+    pub(crate) fn step(&mut self, cluster: &mut Bulk) -> Result<Option<String>> {
         let Some(span) = &mut self.span else { return Ok(None) };
         let copies = scan_within(cluster, span, &mut self.horizons)?;
         let mut lines = Vec::from_iter(self.head.take().map(Line::Head));

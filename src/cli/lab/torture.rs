@@ -11,7 +11,7 @@ use crate::table;
 use anyhow::{Context, Result};
 use dynamo_lab::internal::incident;
 use dynamo_lab::torture::plan::{Kind, Options};
-use dynamo_lab::torture::{DiskReport, JOURNALS, Report, run_with_changes, torture_disks};
+use dynamo_lab::torture::{self, DiskReport, JOURNALS, Report, torture_disks};
 use dynamo_models::analyses::incident::Incident;
 use dynamo_models::scenario::{Fault, Op, Property};
 use dynamo_node::client::Recorder;
@@ -122,7 +122,7 @@ pub(crate) fn run(args: TortureArgs) -> Result<ExitCode> {
         let report = torture_disks(folder, options.seed, count, false, &INTERRUPTED)?;
         return print_disks(&report, args.json);
     }
-    let report = match run_with_changes(&options, args.changes, &INTERRUPTED, &|line| tell(line)) {
+    let report = match torture::run(&options, args.changes, &INTERRUPTED, &|line| tell(line)) {
         Err(error) if is_interrupted() => {
             tell(format_args!("{error:#}"));
             return Ok(INCONCLUSIVE.into());

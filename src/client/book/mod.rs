@@ -121,7 +121,7 @@ impl Book {
 
     /// Like [`Book::update`], but keeps the current addresses instead of taking newly resolved
     /// ones.
-    pub fn update_given(&mut self, answers: &Answers) {
+    pub(crate) fn update_given(&mut self, answers: &Answers) {
         let addresses = |entries: &Vec<Entry>| entries.iter().map(|it| it.address).collect();
         self.update(&Vec::from_iter(self.entries.iter().map(addresses)), answers);
     }

@@ -7,18 +7,6 @@ pub mod socket;
 
 pub use dynamo_shell::wire::{codec, last_session_of, scan, seal, status};
 
-/// [`dynamo_shell::wire::fragments`], with `std::time::Instant` as its type of time.
-pub mod fragments {
-    pub use dynamo_shell::wire::fragments::Limits;
-    pub type Fragments = dynamo_shell::wire::fragments::Fragments<std::time::Instant>;
-}
-
-/// [`dynamo_shell::wire::transfers`], with `std::time::Instant` as its type of time.
-pub mod transfers {
-    pub use dynamo_shell::wire::transfers::{MAX_AGE, MAX_OPEN, Room};
-    pub type Transfers = dynamo_shell::wire::transfers::Transfers<std::time::Instant>;
-}
-
 use crate::names::{Host, no_address};
 use crate::system;
 use std::net::SocketAddr;

@@ -62,7 +62,7 @@ impl Socket {
     }
 
     /// Like [`Socket::receive`], with `read` in place of `recv_from`.
-    pub fn receive_with(
+    pub(crate) fn receive_with(
         &mut self,
         read: impl FnOnce(&UdpSocket, &mut [u8]) -> Result<(usize, SocketAddr)>,
     ) -> Result<Received> {
@@ -108,7 +108,7 @@ impl Socket {
 
 /// Counts a failed send in `counters`. No other handling is needed, because the protocol tolerates
 /// lost datagrams.
-pub fn count_failure(sent: Result<usize>, to: SocketAddr, counters: &mut Counters) {
+pub(crate) fn count_failure(sent: Result<usize>, to: SocketAddr, counters: &mut Counters) {
     if let Err(error) = sent {
         counters.count("send-failed");
         tracing::debug!(%to, "a datagram is lost: {error}");

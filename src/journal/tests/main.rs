@@ -41,7 +41,7 @@ impl Host {
     }
 
     fn take(&mut self, input: Input) {
-        self.effects.push(recorder::handle(&mut self.node, input));
+        self.effects.push(self.node.handle(input));
         // End an event-loop iteration after every second input.
         if self.effects.len().is_multiple_of(2) {
             self.end_turn();
@@ -159,7 +159,7 @@ fn a_journal_whose_folder_is_deleted_says_so() {
     let mut host = Host::start(folder.path(), Default::default(), BOOTSTRAP);
     host.work(2);
     fs::remove_dir_all(folder.path()).unwrap();
-    let _ = recorder::handle(&mut host.node, Input::Mark);
+    let _ = host.node.handle(Input::Mark);
     let ended = recorder::end_turn(&mut host.node, 1 << 40, host.commits + 1);
     assert_eq!(ended.unwrap_err().to_string(), "its file was deleted");
 }

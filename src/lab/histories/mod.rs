@@ -58,19 +58,8 @@ pub struct History {
 }
 
 impl History {
-    /// Reads a whole history.
-    pub fn new(input: impl BufRead) -> Result<History> {
-        History::of(input, &Assumed::default())
-    }
-
     /// Reads a whole history. `assumed` contains the facts about the store that the user has
-    /// supplied.
-    pub fn of(input: impl BufRead, assumed: &Assumed) -> Result<History> {
-        History::read(input, assumed, false)
-    }
-
-    /// Reads a whole history, like [`History::of`]. If `is_set` is true, the store is treated as a
-    /// set even if no operation shows that.
+    /// supplied. If `is_set` is true, the store is treated as a set even if no operation shows that.
     #[doc(hidden)]
     pub fn read(input: impl BufRead, assumed: &Assumed, is_set: bool) -> Result<History> {
         let mut bytes = read_all(input, "it cannot be read")?;
@@ -159,10 +148,6 @@ impl History {
     #[doc(hidden)]
     pub fn caveats(&self) -> impl Iterator<Item = &Caveat> {
         self.caveats.all()
-    }
-
-    pub fn next_event(&mut self) -> Result<Option<Event>> {
-        Ok(self.events.next())
     }
 }
 

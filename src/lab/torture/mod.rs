@@ -97,13 +97,10 @@ struct Run<'a> {
 /// Starts a new cluster, runs load and faults on it, and checks the result. Setting `stop` ends the
 /// run early with a partial report. `tell` receives progress messages. Violations are returned in
 /// the report, not as an error. All node processes have exited when this function returns.
-pub fn run(options: &Options, stop: &AtomicBool, tell: &dyn Fn(&str)) -> Result<Report> {
-    run_with_changes(options, false, stop, tell)
-}
-
-/// Like [`run`]. With `changes`, the members and the quorums keep changing during the load, and
-/// some clients ask for consistency levels.
-pub fn run_with_changes(
+///
+/// With `changes`, the members and the quorums keep changing during the load, and some clients ask
+/// for consistency levels.
+pub fn run(
     options: &Options,
     changes: bool,
     stop: &AtomicBool,

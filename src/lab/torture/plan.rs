@@ -155,7 +155,7 @@ impl Outage {
 
     /// Whether `node` is on the minority side of this network partition. That side contains
     /// `self.node`. In a cluster of five or more `nodes`, it also contains the next node.
-    pub fn is_far(&self, node: usize, nodes: usize) -> bool {
+    pub(crate) fn is_far(&self, node: usize, nodes: usize) -> bool {
         node == self.node || (nodes >= 5 && node == (self.node + 1) % nodes)
     }
 }

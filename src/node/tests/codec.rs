@@ -5,7 +5,6 @@ use dynamo_node::wire::codec::{
     self, Frame, HEADER_BYTES, Header, MAX_CLIENT_FRAME_BYTES, MAX_DATAGRAM_BYTES,
     MAX_PEER_FRAME_BYTES, Refused,
 };
-use dynamo_node::wire::fragments::{Fragments, Limits};
 use dynamo_node::wire::status::{Digests, Members, Status};
 use dynamo_protocol::config::Quorum;
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId, Value};
@@ -20,6 +19,7 @@ use dynamo_protocol::store::Durability;
 use dynamo_protocol::versions::{
     Actor, Context, Dot, Epoch, Incarnation, NewVersion, Object, Stamp, Versioning, Written,
 };
+use dynamo_shell::wire::fragments::{Fragments, Limits};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use std::net::SocketAddr;

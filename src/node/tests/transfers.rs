@@ -2,10 +2,10 @@
 //! datagrams.
 
 use dynamo_node::wire::codec::{self, Acknowledgement, Frame, HEADER_BYTES, Header, Refused};
-use dynamo_node::wire::fragments::{Fragments, Limits};
-use dynamo_node::wire::transfers::{MAX_AGE, Room, Transfers};
 use dynamo_protocol::ids::{ClientId, Key, RequestId, Value};
 use dynamo_protocol::message::{Operation, Request};
+use dynamo_shell::wire::fragments::{Fragments, Limits};
+use dynamo_shell::wire::transfers::{MAX_AGE, Room, Transfers};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -87,7 +87,7 @@ fn run(seed: u64, chance: f64, senders: u16, sizes: &[usize]) -> Outcome {
     let dice = StdRng::seed_from_u64(seed);
     let mut network = Network { chance, dice, under_way: BTreeMap::new(), carried: 0 };
     let mut fragments = Fragments::new(LIMITS);
-    let mut all: BTreeMap<SocketAddr, Transfers> = BTreeMap::new();
+    let mut all: BTreeMap<SocketAddr, Transfers<Instant>> = BTreeMap::new();
     for port in 0..senders {
         let mut transfers = Transfers::new(ROOM);
         for (&bytes, message) in sizes.iter().zip(0..) {
@@ -159,11 +159,11 @@ fn several_senders_share_a_receivers_socket_buffer() {
 }
 
 /// All datagrams that can be sent now.
-fn leaving(transfers: &mut Transfers, now: Instant) -> Vec<Vec<u8>> {
+fn leaving(transfers: &mut Transfers<Instant>, now: Instant) -> Vec<Vec<u8>> {
     std::iter::from_fn(|| transfers.next(now)).map(|(_, datagram)| datagram).collect()
 }
 
-fn queue(transfers: &mut Transfers, message: u64, bytes: usize, now: Instant) -> bool {
+fn queue(transfers: &mut Transfers<Instant>, message: u64, bytes: usize, now: Instant) -> bool {
     let packed = codec::pack(&frame(bytes)).unwrap();
     transfers.queue(receiver(), (message, packed), Duration::ZERO, now)
 }
@@ -347,7 +347,7 @@ fn invalid_acknowledgements_change_nothing() {
     assert!(queue(&mut transfers, 7, 100_000, now));
     transfers.release(now);
     let sent = leaving(&mut transfers, now).len() as u16;
-    let told = |transfers: &mut Transfers, from, message, before, ahead: &[u8]| {
+    let told = |transfers: &mut Transfers<Instant>, from, message, before, ahead: &[u8]| {
         transfers.acknowledged(from, &Acknowledgement { message, before, ahead }, now)
     };
     assert_eq!(told(&mut transfers, address(9), 7, 1, &[]), Err(Refused::UnknownTransfer));

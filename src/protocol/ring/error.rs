@@ -22,7 +22,7 @@ pub const MAX_PARTITIONS: u32 = 65_536;
 /// compute a [`Ring`](super::Ring). A ring stores twelve bytes for each of the N owners in each
 /// list. At the limit, that is 768 MiB if every member stores every key. The limit allows 100 nodes
 /// of 4096 tokens each, 1000 nodes of 64, and any permitted number of partitions.
-pub const MAX_PREFERENCE_PLACES: u64 = 1 << 26;
+pub(crate) const MAX_PREFERENCE_PLACES: u64 = 1 << 26;
 const _: () = assert!(MAX_MEMBERS as u64 * MAX_PARTITIONS as u64 <= MAX_PREFERENCE_PLACES);
 
 /// The maximum length of a member's name, zone or address, in bytes.

@@ -14,10 +14,7 @@ mod preference;
 mod replication;
 mod strategy;
 
-pub use error::{
-    LayoutError, MAX_MEMBERS, MAX_NAME_BYTES, MAX_PARTITIONS, MAX_PREFERENCE_PLACES,
-    MAX_TOKENS_PER_NODE,
-};
+pub use error::{LayoutError, MAX_MEMBERS, MAX_NAME_BYTES, MAX_PARTITIONS, MAX_TOKENS_PER_NODE};
 pub use layout::Layout;
 pub use position::Position;
 pub use preference::PreferenceList;
@@ -152,7 +149,7 @@ impl Ring {
     }
 
     /// Whether both rings have the same ranges, so that a [`RangeId`] means the same in both.
-    pub fn has_ranges_of(&self, other: &Ring) -> bool {
+    pub(crate) fn has_ranges_of(&self, other: &Ring) -> bool {
         self.ranges == other.ranges
     }
 

@@ -288,7 +288,7 @@ impl Context {
     }
 
     /// Counts the entries of this context that contain writes which `copy` has not seen.
-    pub fn unknown_to(&self, copy: &Object) -> usize {
+    pub(crate) fn unknown_to(&self, copy: &Object) -> usize {
         match (self, copy) {
             (Context::Dotted(read), Object::Dotted(copy)) => read.lacking(&copy.seen),
             (Context::Clock(read), Object::Clocked(copy)) => read.lacking(&copy.clock()),

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 /// only to truncate clocks, and is zero if clocks have no size limit.
 ///
 /// **`<` is not "happened before".** It is a total order for sorting, so it also orders concurrent
-/// clocks such as `{n0:2}` and `{n0:1, n1:1}`. Use [`Self::descends`] and [`Self::is_concurrent`].
+/// clocks such as `{n0:2}` and `{n0:1, n1:1}`. Use [`Self::descends`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct VectorClock(BTreeMap<NodeId, (u64, Stamp)>);
 
@@ -34,11 +34,6 @@ impl VectorClock {
     /// than the same node's counter in this clock.
     pub fn descends(&self, other: &VectorClock) -> bool {
         other.lacking(self) == 0
-    }
-
-    /// Whether each of the two clocks has seen a write that the other has not.
-    pub fn is_concurrent(&self, other: &VectorClock) -> bool {
-        !self.descends(other) && !other.descends(self)
     }
 
     /// Returns the number of nodes whose counter is lower in `other` than in this clock.

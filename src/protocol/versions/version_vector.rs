@@ -53,7 +53,7 @@ pub struct Dot {
 /// closes when a copy with the missing dots is merged.
 ///
 /// **`<` is not "happened before".** It is a total order for sorting, so it also orders concurrent
-/// vectors. Use [`Self::descends`] and [`Self::is_concurrent`].
+/// vectors. Use [`Self::descends`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct VersionVector(
     /// The dots, as sorted ranges. Each range is stored as its first dot and its last counter.
@@ -125,24 +125,6 @@ impl VersionVector {
         other.lacking(self) == 0
     }
 
-    /// Whether each of the two sets contains a dot that the other lacks.
-    ///
-    /// ```
-    /// use dynamo_protocol::ids::NodeId;
-    /// use dynamo_protocol::versions::{Actor, Dot, Epoch, Incarnation, VersionVector};
-    ///
-    /// let actor = |node| Actor { node: NodeId(node), incarnation: Incarnation(0), epoch: Epoch(0) };
-    /// let dot = |node, counter| Dot { actor: actor(node), counter };
-    /// let first = VersionVector::from_iter([dot(0, 1)]);
-    /// let left = VersionVector::from_iter([dot(0, 1), dot(0, 2)]);
-    /// let right = VersionVector::from_iter([dot(0, 1), dot(1, 1)]);
-    /// assert!(left.is_concurrent(&right) && left > right);
-    /// assert!(!left.is_concurrent(&first) && left.descends(&first));
-    /// ```
-    pub fn is_concurrent(&self, other: &VersionVector) -> bool {
-        !self.descends(other) && !other.descends(self)
-    }
-
     /// Returns how many of this vector's ranges of counters contain a dot that `other` lacks.
     pub fn lacking(&self, other: &VersionVector) -> usize {
         self.0.iter().filter(|&&(first, last)| !other.contains_range(first, last)).count()
@@ -160,7 +142,7 @@ impl VersionVector {
 
     /// Returns the highest dot in this set that `node` has issued. Dots are compared by actor
     /// first, and then by counter.
-    pub fn last_of(&self, node: NodeId) -> Option<Dot> {
+    pub(crate) fn last_of(&self, node: NodeId) -> Option<Dot> {
         let mut latest = self.0.iter().rev().filter(|(first, _)| first.actor.node == node);
         latest.next().map(|&(first, last)| first.at(last))
     }

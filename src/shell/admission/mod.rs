@@ -30,11 +30,11 @@ const WINDOW: Duration = Duration::from_millis(100);
 /// The node counts as idle if it answers fewer requests than this in one `WINDOW`.
 const MIN_ANSWERS: u32 = 10;
 
-pub const MIN_ALLOWANCE: usize = 32;
+pub(crate) const MIN_ALLOWANCE: usize = 32;
 pub const MAX_ALLOWANCE: usize = 1024;
 
 pub(crate) const MIN_PAUSE: Duration = Duration::from_millis(1);
-pub const MAX_PAUSE: Duration = Duration::from_millis(16);
+pub(crate) const MAX_PAUSE: Duration = Duration::from_millis(16);
 
 /// During a layout change, the pause between two pieces of background work may grow to this many
 /// times the mean request latency. The limit scales with latency because on a slow machine each

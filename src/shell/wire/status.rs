@@ -35,7 +35,7 @@ pub struct Status {
 /// fields of `Status`, because a new field would change the wire format.
 impl Status {
     /// Whether the node's disk is full, so that it refuses puts.
-    pub fn is_disk_full(&self) -> bool {
+    pub(crate) fn is_disk_full(&self) -> bool {
         self.counters.contains_key(DISK_FULL)
     }
 
@@ -67,7 +67,7 @@ impl Status {
     }
 
     /// Whether the node is rebuilding its Merkle trees.
-    pub fn is_indexing(&self) -> bool {
+    pub(crate) fn is_indexing(&self) -> bool {
         self.counters.contains_key(INDEXING)
     }
 
@@ -94,7 +94,7 @@ impl Status {
 
 /// The name of a counter that appears in a node's status while its disk is full and it refuses
 /// puts.
-pub const DISK_FULL: &str = "disk-full";
+pub(crate) const DISK_FULL: &str = "disk-full";
 
 /// The name of a counter that appears in a node's status while it reaches too few nodes for its
 /// quorums.
@@ -102,7 +102,7 @@ pub const CUT_OFF: &str = "cut-off";
 
 /// The name of a counter that appears in a node's status while it rebuilds its Merkle trees. During
 /// that time the node reports no root hashes.
-pub const INDEXING: &str = "indexing";
+pub(crate) const INDEXING: &str = "indexing";
 
 /// The name of a counter that appears in a node's status while the node refuses requests because no
 /// member has confirmed its layout.
@@ -118,7 +118,7 @@ pub(crate) const VOUCHED: &str = "vouched";
 /// The key in [`Status::counters`] for the random id of the node's store. It appears in answers to
 /// [`Digests::Layout`]. The id distinguishes a cluster from an earlier one with the same
 /// configuration.
-pub const STORE_ID: &str = "store-id";
+pub(crate) const STORE_ID: &str = "store-id";
 
 /// A key in [`Status::counters`] that shows that the node supports consistency levels. It appears
 /// in answers to [`Digests::Layout`].

@@ -9,7 +9,8 @@
 //! below `reap-ms`: the removal of tombstones relies on no message arriving later than `reap-ms`
 //! after it was sent.
 
-pub use super::receiver::{MAX_AGE, MAX_OPEN};
+pub use super::receiver::MAX_AGE;
+pub(crate) use super::receiver::MAX_OPEN;
 
 use super::batching::Batching;
 use super::codec::{Acknowledgement, Datagram, Packed, Refused};
@@ -101,7 +102,7 @@ impl<T: Moment> Transfers<T> {
         }
     }
 
-    pub fn bytes_to(&self, to: SocketAddr) -> usize {
+    pub(crate) fn bytes_to(&self, to: SocketAddr) -> usize {
         self.receivers.get(&to).map_or(0, |receiver| receiver.bytes)
     }
 
@@ -125,7 +126,7 @@ impl<T: Moment> Transfers<T> {
     }
 
     /// The next datagram to send now.
-    pub fn next_piece(&mut self, now: T) -> Option<Datagram> {
+    pub(crate) fn next_piece(&mut self, now: T) -> Option<Datagram> {
         self.next_with_batching(now).map(|(piece, _)| piece)
     }
 

@@ -3,7 +3,6 @@
 use crate::file::judgement::{Judgement, judgement};
 use crate::file::setup::{Choice, Event, Mix, Property, Setup};
 use crate::file::setup::{MAX_CLIENTS, MAX_KEYS, MAX_MS, MAX_NODES, MAX_SKEW_MS};
-use crate::file::simulation::Simulation;
 use anyhow::{Result, bail, ensure};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::ids::NodeId;
@@ -12,7 +11,6 @@ use dynamo_protocol::ring::Member;
 use dynamo_protocol::versions::Versioning;
 use dynamo_shell::cluster::ClusterTable;
 use std::fmt::Display;
-use std::path::Path;
 
 impl Setup {
     /// Returns the default setup of a simulation. It has five nodes with N=3 and R=W=2, and all
@@ -21,22 +19,6 @@ impl Setup {
     pub fn usual() -> Setup {
         let text = include_str!("faults.toml");
         toml::from_str(text).expect("a test reads it")
-    }
-
-    /// Reads and checks a setup file.
-    #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
-    pub fn read(path: &Path) -> Result<Setup> {
-        let Simulation { setup, changes, steady, library } = Simulation::read(path)?;
-        ensure!(changes.is_none(), "{} has [changes]; use `Simulation::read`", path.display());
-        ensure!(steady.is_none(), "{} has [steady]; use `Simulation::read`", path.display());
-        ensure!(library.is_none(), "{} has [library]; use `Simulation::read`", path.display());
-        Ok(setup)
-    }
-
-    /// Formats this setup as a TOML file.
-    #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
-    pub fn to_toml(&self) -> Result<String> {
-        Ok(toml::to_string(self)?)
     }
 
     /// Validates the setup. The distributions of delays are validated later, when a run begins.

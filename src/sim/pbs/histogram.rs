@@ -4,12 +4,9 @@
 use super::interval::{Quantile, quantile_ranks};
 use serde::{Deserialize, Serialize};
 
-/// The largest relative error of a value read from the histogram: half the width of a bin.
-pub const RELATIVE_ERROR: f64 = 0.000_5;
-
 /// The smallest value that the histogram tells apart from 0, in milliseconds (about 1 ns). Smaller
 /// and negative values count as 0.
-pub const SMALLEST_MS: f64 = 1.0 / 1_048_576.0;
+pub(crate) const SMALLEST_MS: f64 = 1.0 / 1_048_576.0;
 
 /// The number of low bits that are dropped from an `f64` to get its bin. That leaves 10 bits of the
 /// mantissa, so there are 1024 bins between each power of two and the next.
@@ -74,14 +71,14 @@ impl Histogram {
         self.counts.iter().sum()
     }
 
-    /// The mean in milliseconds, within [`RELATIVE_ERROR`]; 0 if there are no values.
+    /// The mean in milliseconds, within 0.05 %; 0 if there are no values.
     pub fn mean(&self) -> f64 {
         let filled = self.counts.iter().enumerate().filter(|(_, count)| **count > 0);
         let sum: f64 = filled.map(|(bin, count)| middle(bin) * *count as f64).sum();
         sum / self.count().max(1) as f64
     }
 
-    /// Returns the quantile `q` in milliseconds, within [`RELATIVE_ERROR`]. `q` must be in (0, 1].
+    /// Returns the quantile `q` in milliseconds, within 0.05 %. `q` must be in (0, 1].
     /// The result's interval contains the true quantile with the probability [`super::CONFIDENCE`].
     /// The interval is widened to the edges of the bins.
     ///
@@ -142,6 +139,9 @@ fn edge(bin: usize) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// The largest relative error of a value read from the histogram: half the width of a bin.
+    const RELATIVE_ERROR: f64 = 0.000_5;
 
     #[test]
     fn values_are_read_back_within_the_error() {

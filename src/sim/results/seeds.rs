@@ -5,7 +5,7 @@ use anyhow::{Result, ensure};
 use std::str::FromStr;
 
 /// The maximum number of runs (seeds) in one simulation.
-pub const MAX_RUNS: u64 = 1_000_000_000;
+pub(crate) const MAX_RUNS: u64 = 1_000_000_000;
 
 /// The range of seeds to simulate, and the part of that range (the shard) that this process runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -12,25 +12,14 @@ const SEEDS: u64 = 64;
 
 type Case = (Setup, u64);
 
-/// Removes and reduces parts of `setup` as long as some run still violates `property`. Returns
-/// `None` if the run of `seed` does not violate it. `goes_on` is called before each attempt, and
-/// stops the search by returning false.
-///
-/// # Errors
-/// Fails with a one-sentence reason if the setup cannot be simulated.
-pub fn shrink(
-    setup: &Setup,
-    seed: u64,
-    property: Property,
-    goes_on: &dyn Fn() -> bool,
-) -> Result<Option<Case>> {
-    let shrunk = Simulation::from(setup.clone()).shrink(seed, property, goes_on)?;
-    Ok(shrunk.map(|(smaller, seed)| (smaller.setup, seed)))
-}
-
 impl Simulation {
-    /// Like [`shrink`], but for a whole simulation, whose members and quorums may change during the
-    /// run. Only `setup` is made smaller. The other fields, such as `changes`, stay as they are.
+    /// Removes and reduces parts of `setup` as long as some run still violates `property`. The other
+    /// fields, such as `changes`, stay as they are. Returns `None` if the run of `seed` does not
+    /// violate the property. `goes_on` is called before each attempt, and stops the search by
+    /// returning false.
+    ///
+    /// # Errors
+    /// Fails with a one-sentence reason if the setup cannot be simulated.
     pub fn shrink(
         &self,
         seed: u64,

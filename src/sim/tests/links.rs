@@ -1,11 +1,11 @@
 //! Tests nodes on links with limited bandwidth. A replica that missed writes must catch up at the
 //! link's rate, and overload must not lower throughput.
 
-use dynamo_sim::{Choice, Mix, Outcome, Property, Setup, run};
+use dynamo_sim::{Choice, Mix, Outcome, Property, Setup, Simulation, run};
 
 fn setup(name: &str) -> Setup {
     let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../models/simulations");
-    Setup::read(&folder.join(name)).unwrap()
+    Simulation::read(&folder.join(name)).unwrap().setup
 }
 
 fn outcome(setup: &Setup) -> Outcome {

@@ -3,7 +3,7 @@
 
 use crate::sample;
 use dynamo_sim::pbs::{Delay, Legs, Quorum, Study};
-use dynamo_sim::{Faults, Outcome, Property, Seeds, Setup, Shard, Sum, run, shrink, sweep};
+use dynamo_sim::{Faults, Outcome, Property, Seeds, Setup, Shard, Simulation, Sum, run, sweep};
 use std::num::NonZeroUsize;
 
 /// Returns the default setup, edited by `change`.
@@ -92,7 +92,7 @@ fn the_default_faults_violate_no_property() {
 fn large_values_and_slow_disks_break_no_promise() {
     let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../models/simulations");
     let [outcome, _] = [("large.toml", 30), ("lossy.toml", 10)].map(|(name, runs)| {
-        let setup = Setup::read(&folder.join(name)).unwrap();
+        let setup = Simulation::read(&folder.join(name)).unwrap().setup;
         let outcome = all(&setup, runs);
         for property in Property::ALL.iter().filter(|property| setup.must_hold(**property)) {
             assert_eq!(outcome.violations.get(property), None, "{name}");
@@ -353,7 +353,10 @@ fn a_failing_run_is_shrunk_to_a_smaller_one_that_fails_alike() {
     });
     let loses = |seed: &u64| violations(&run(&setup, *seed).unwrap(), Property::NoLostWrite) > 0;
     let seed = (0..150).find(loses).expect("W = 1 loses a write");
-    let (smaller, found) = shrink(&setup, seed, Property::NoLostWrite, &|| true).unwrap().unwrap();
+    let shrink = |setup: &Setup, seed| {
+        Simulation::from(setup.clone()).shrink(seed, Property::NoLostWrite, &|| true).unwrap()
+    };
+    let (Simulation { setup: smaller, .. }, found) = shrink(&setup, seed).unwrap();
     // The shrunk setup stays the same when it is written and read again.
     let text = toml::to_string(&smaller).unwrap();
     assert_eq!(toml::from_str::<Setup>(&text).unwrap(), smaller);
@@ -361,7 +364,7 @@ fn a_failing_run_is_shrunk_to_a_smaller_one_that_fails_alike() {
     assert!(after.violations.contains_key(&Property::NoLostWrite));
     assert!(after.requests * 2 < before.requests, "{} of {}", after.requests, before.requests);
     assert!(smaller.faults.events.len() <= 2 && smaller.faults.crashes.is_none(), "{text}");
-    assert_eq!(shrink(&Setup::usual(), 0, Property::NoLostWrite, &|| true).unwrap(), None);
+    assert_eq!(shrink(&Setup::usual(), 0), None);
 }
 
 #[test]
