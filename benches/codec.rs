@@ -1,14 +1,14 @@
 //! The cost of encoding and decoding messages. Run `cargo bench --bench codec`.
 
 use dynamo_harness::bench::time;
-use dynamo_node::wire::codec::{self, Frame, Header};
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId, Value};
 use dynamo_protocol::message::{Message, SameLayout};
 use dynamo_protocol::store::Durability;
 use dynamo_protocol::versions::{
     Actor, Dot, Epoch, Incarnation, NewVersion, Stamp, Versioning, Written,
 };
-use dynamo_shell::wire::fragments::{Fragments, Limits};
+use dynamo_server::wire::fragments::{Fragments, Limits};
+use dynamo_udp::wire::codec::{self, Frame, Header};
 use std::time::{Duration, Instant};
 
 const LIMITS: Limits = Limits {

@@ -7,8 +7,6 @@
 //! So read the table for how the times grow, not for their absolute values.
 
 use dynamo_harness::bench::sized;
-use dynamo_node::disk::Disk;
-use dynamo_node::local::Plan;
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ambient, Effect, Input, Start, Timer};
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId, Value};
@@ -19,7 +17,9 @@ use dynamo_protocol::node::Node;
 use dynamo_protocol::settings::{DurabilityMode as Mode, Settings};
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
 use dynamo_protocol::versions::{Epoch, Incarnation, Object, Stamp};
-use dynamo_shell::trees::WithTrees;
+use dynamo_server::trees::WithTrees;
+use dynamo_udp::disk::Disk;
+use dynamo_udp::local::Plan;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};

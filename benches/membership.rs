@@ -6,7 +6,7 @@
 
 use dynamo_harness::bench::{is_short, sized};
 use dynamo_harness::{Cluster, wait_until};
-use dynamo_shell::gossip::Pace;
+use dynamo_server::gossip::Pace;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 

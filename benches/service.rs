@@ -6,8 +6,8 @@
 
 use dynamo_harness::bench::sized;
 use dynamo_harness::{Cluster, Running, Signal, free_tcp_address, wait_until};
-use dynamo_node::client::{Client, Context, Key, Read};
-use dynamo_node::local::Plan;
+use dynamo_udp::client::{Client, Context, Key, Read};
+use dynamo_udp::local::Plan;
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{SocketAddr, TcpStream};

@@ -6,12 +6,13 @@ use std::process::Command;
 use std::{env, fs, io};
 
 /// The other crates of this workspace whose code runs during a search.
-const CRATES: [&str; 6] = ["protocol", "judge", "engine", "proofs", "scenario", "cluster_model"];
+const CRATES: [&str; 6] =
+    ["protocol", "properties", "engine", "proofs", "scenario", "cluster_model"];
 
 fn main() -> io::Result<()> {
-    let mut parts = vec![dynamo_sources::own()?.into_bytes()];
+    let mut parts = vec![dynamo_source_hash::own()?.into_bytes()];
     for name in CRATES {
-        parts.push(dynamo_sources::announced(name)?.into_bytes());
+        parts.push(dynamo_source_hash::announced(name)?.into_bytes());
     }
     let root = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").expect("cargo sets it"));
     // Tell dependent crates where this folder is, because the web page embeds scenarios from it.
@@ -22,6 +23,6 @@ fn main() -> io::Result<()> {
     parts.push(fs::read(lock)?);
     let compiler = env::var_os("RUSTC").expect("cargo sets it");
     parts.push(Command::new(compiler).arg("-vV").output()?.stdout);
-    println!("cargo::rustc-env=DYNAMO_SOURCES={}", dynamo_sources::hash(&parts));
+    println!("cargo::rustc-env=DYNAMO_SOURCES={}", dynamo_source_hash::hash(&parts));
     Ok(())
 }

@@ -35,8 +35,8 @@
 //! `docs/stateright.md` and `examples/` in the repository show more. The other modules are parts of
 //! the command `dynamo`.
 
-pub use dynamo_node::client;
 pub use dynamo_protocol as protocol;
+pub use dynamo_udp::client;
 #[cfg(feature = "lab")]
 pub use {
     dynamo_engine as engine,
@@ -46,14 +46,14 @@ pub use {
     dynamo_models::search::Limits,
     dynamo_models::stateright::Snapshot,
     dynamo_models::{check, cluster_model as model, scenario, stateright as actor, trace, why},
-    dynamo_sim as sim,
+    dynamo_simulator as sim,
 };
 
-#[cfg(feature = "lab")]
-#[doc(hidden)]
-pub use dynamo_lab::{histories, measure, processes, replay, report, torture};
 #[doc(hidden)]
 pub use dynamo_plot::balance;
+#[cfg(feature = "lab")]
+#[doc(hidden)]
+pub use dynamo_testbed::{histories, measure, processes, replay, report, torture};
 #[doc(hidden)]
 pub use {dynamo_cli as cli, dynamo_cli::bench, dynamo_cli::contexts, dynamo_cli::export};
 

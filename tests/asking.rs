@@ -4,12 +4,12 @@
 
 use crate::stories::{check, is_possible, parse};
 use crate::support::{command, dynamo, dynamo_with, file, finish, out};
-use dynamo_lab::replay::{Venue, replay};
 use dynamo_models::check::internal::{conclusions, remarks};
 use dynamo_models::check::{Check, Encoding, Method, Outcome};
 use dynamo_models::cluster_model::{ClusterModel, internal::Explanation};
 use dynamo_models::scenario::{Feature, Part, Property, Scenario, Switch};
 use dynamo_models::trace::{Trace, TraceFile, replay_on_core};
+use dynamo_testbed::replay::{Venue, replay};
 
 const SEVEN: &str = "nodes = 7, n = 3, r = 2, w = 2, quorum = 'strict'";
 const THREE: &str = "nodes = 3, n = 2, r = 1, w = 1";

@@ -4,11 +4,11 @@
 
 use crate::audit::{audit, journal_of, segments};
 use crate::support::{Cluster, patient};
-use dynamo_node::local::Plan;
 use dynamo_protocol::config::ReadRepair;
 use dynamo_protocol::policy::Policy;
 use dynamo_protocol::settings::Settings;
 use dynamo_protocol::versions::Versioning;
+use dynamo_udp::local::Plan;
 use rand::{RngExt as _, SeedableRng as _};
 use std::fs;
 use std::path::{Path, PathBuf};

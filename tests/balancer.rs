@@ -1,7 +1,7 @@
 //! Tests puts through a UDP load balancer that moves the client from one node to another.
 
 use crate::support::{Cluster, patient, wait_until};
-use dynamo_node::client::{Client, PutError};
+use dynamo_udp::client::{Client, PutError};
 use std::net::{SocketAddr, UdpSocket};
 use std::thread;
 

@@ -3,9 +3,9 @@
 
 use crate::resp::{Line, gateway};
 use crate::support::{Cluster, Running, patient, wait_until};
-use dynamo_node::local::Plan;
 use dynamo_protocol::ring::Ring;
 use dynamo_protocol::settings::Settings;
+use dynamo_udp::local::Plan;
 use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::process::Stdio;

@@ -1,7 +1,7 @@
 //! Shopping carts on real nodes.
 
 use crate::support::{Cluster, wait_until};
-use dynamo_node::client::{Cart, CartError, Client, Key, Merge};
+use dynamo_udp::client::{Cart, CartError, Client, Key, Merge};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::thread;

@@ -1,14 +1,14 @@
 //! Tests clusters of real processes with real sockets and disks.
 
 use crate::support::{Cluster, refused, wait_until};
-use dynamo_node::client::{Client, PutError, Read};
-use dynamo_node::config::NodeConfig;
-use dynamo_node::faults::FaultConfig;
-use dynamo_node::wire::status::{Status, disagreements};
 use dynamo_protocol::ids::{Key, Value};
 use dynamo_protocol::ring::Strategy;
 use dynamo_protocol::settings::{DurabilityMode, Quorum, Settings};
 use dynamo_protocol::versions::Versioning;
+use dynamo_udp::client::{Client, PutError, Read};
+use dynamo_udp::config::NodeConfig;
+use dynamo_udp::faults::FaultConfig;
+use dynamo_udp::wire::status::{Status, disagreements};
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -5,10 +5,10 @@
 use crate::support::{dynamo, dynamo_in, printed, refusal};
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::Scenario;
-use dynamo_node::config::NodeConfig;
-use dynamo_node::local::Plan;
 use dynamo_protocol::settings::Settings;
-use dynamo_shell::cluster::ClusterTable;
+use dynamo_server::cluster::ClusterTable;
+use dynamo_udp::config::NodeConfig;
+use dynamo_udp::local::Plan;
 use std::collections::HashSet;
 use std::fs;
 use std::path::Path;
@@ -126,7 +126,8 @@ fn every_file_takes_the_same_spellings() {
         }
     }
     write(table);
-    let simulation = dynamo_sim::Simulation::read(&folder.path().join("simulation.toml")).unwrap();
+    let simulation =
+        dynamo_simulator::Simulation::read(&folder.path().join("simulation.toml")).unwrap();
     write(&format!("{table}zones = ['EU_1']"));
     let node = NodeConfig::read(&folder.path().join("node.toml")).unwrap();
     assert_eq!([node.cluster.settings, simulation.setup.cluster.settings], [checked(table); 2]);

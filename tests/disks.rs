@@ -3,14 +3,14 @@
 
 use crate::support::{Cluster, Signal, wait_until};
 use dynamo::torture::{DiskReport, torture_disks};
-use dynamo_node::client::{Client, PutError, Read};
-use dynamo_node::config::NodeConfig;
-use dynamo_node::faults::FaultConfig;
 use dynamo_protocol::ids::{Key, Value};
 use dynamo_protocol::message::Refusal;
 use dynamo_protocol::settings::{DurabilityMode, Settings};
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store as _};
 use dynamo_protocol::versions::Versioning;
+use dynamo_udp::client::{Client, PutError, Read};
+use dynamo_udp::config::NodeConfig;
+use dynamo_udp::faults::FaultConfig;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -376,7 +376,7 @@ fn a_damaged_object_is_named_counted_and_fetched_again() {
     let mut cluster = Cluster::start(2, 2, 1, 2);
     cluster.succeeds("put cart milk --timeout-ms 60000");
     cluster.stop(0);
-    let mut disk = dynamo_node::disk::Disk::open(&cluster.configs[0].data).unwrap();
+    let mut disk = dynamo_udp::disk::Disk::open(&cluster.configs[0].data).unwrap();
     let foreign = Record::Object(Versioning::LastWriterWins.empty_object());
     disk.put(RecordKey::Object("cart".into()), foreign, Durability::Durable);
     disk.commit().unwrap();

@@ -1,13 +1,13 @@
 //! `dynamo keys`, `export` and `import` on real nodes.
 
 use crate::support::{Cluster, PATIENCE, patient, wait_until};
-use dynamo_node::client::{Bulk, Key, Read, Span, Value};
-use dynamo_node::local::Plan;
 use dynamo_protocol::config::DurabilityMode;
 use dynamo_protocol::limits::MAX_VALUE_BYTES;
 use dynamo_protocol::ring::Ring;
 use dynamo_protocol::settings::Settings;
 use dynamo_protocol::versions::Versioning;
+use dynamo_udp::client::{Bulk, Key, Read, Span, Value};
+use dynamo_udp::local::Plan;
 use std::fs;
 
 /// The number of keys in the test. An export needs more than two pages of results for them.

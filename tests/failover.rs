@@ -3,13 +3,13 @@
 
 use crate::resp::{Line, gateway};
 use crate::support::{Cluster, PATIENCE, Running, wait_until};
-use dynamo_node::client::{Client, Key, PutError, Read, Value};
-use dynamo_node::wire::caller::Caller;
-use dynamo_node::wire::codec::Frame;
-use dynamo_node::wire::now_ms;
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
 use dynamo_protocol::message::{Answer, Operation, Request};
 use dynamo_protocol::versions::{Versioning, Written};
+use dynamo_udp::client::{Client, Key, PutError, Read, Value};
+use dynamo_udp::wire::caller::Caller;
+use dynamo_udp::wire::codec::Frame;
+use dynamo_udp::wire::now_ms;
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 use socket2::SockRef;
 use std::collections::BTreeSet;

@@ -1,9 +1,9 @@
 //! Tests how nodes and `dynamo status` report the health of a cluster.
 
 use crate::support::{Cluster, free_tcp_address, patient, wait_until};
-use dynamo_node::local::Plan;
 use dynamo_protocol::versions::Versioning;
-use dynamo_shell::counters::Counters;
+use dynamo_server::counters::Counters;
+use dynamo_udp::local::Plan;
 use serde_json::{Value, json};
 use std::fs;
 use std::io::{Read as _, Write as _};
@@ -62,13 +62,13 @@ fn sources(folder: &Path) -> String {
 #[test]
 fn every_counter_in_the_sources_exists_from_zero() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-    let all = sources(&root.join("shell")) + &sources(&root.join("node"));
-    let notes = fs::read_to_string(root.join("shell/counters.rs")).unwrap();
+    let all = sources(&root.join("runtime"));
+    let notes = fs::read_to_string(root.join("runtime/server/counters.rs")).unwrap();
     let zeros = Counters::zeros();
     for (text, before) in [(&all, ".count(\""), (&all, ".add(\""), (&notes, " => \"")] {
         for name in text.split(before).skip(1).filter_map(|rest| rest.split('"').next()) {
             let exists = name.starts_with("faults-") || zeros.iter().any(|(it, _)| it == name);
-            assert!(exists, "add {name} to OF_A_NODE in src/shell/counters.rs");
+            assert!(exists, "add {name} to OF_A_NODE in src/runtime/server/counters.rs");
         }
     }
 }
@@ -192,7 +192,7 @@ fn a_node_that_reaches_no_quorum_is_not_ready() {
 #[test]
 fn a_node_that_nobody_hears_is_not_ready() {
     let mut cluster = monitored(&patient(3));
-    let deaf = dynamo_node::faults::Partition {
+    let deaf = dynamo_udp::faults::Partition {
         from_ms: 0,
         until_ms: 1 << 30,
         others: vec![cluster.address(2)],

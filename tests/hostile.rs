@@ -2,8 +2,6 @@
 
 use crate::support::{Cluster, PATIENCE, wait_until};
 use dynamo_fixtures::reseal;
-use dynamo_node::client::Read;
-use dynamo_node::wire::codec::{self, Acknowledgement, Frame, HEADER_BYTES, MAX_DATAGRAM_BYTES};
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId, Value};
 use dynamo_protocol::limits;
 use dynamo_protocol::membership::View;
@@ -16,6 +14,8 @@ use dynamo_protocol::store::Durability;
 use dynamo_protocol::versions::{
     Actor, Context, Dot, Epoch, Incarnation, NewVersion, Object, Stamp, Versioning, Written,
 };
+use dynamo_udp::client::Read;
+use dynamo_udp::wire::codec::{self, Acknowledgement, Frame, HEADER_BYTES, MAX_DATAGRAM_BYTES};
 use std::net::{SocketAddr, UdpSocket};
 use std::time::Duration;
 
@@ -163,7 +163,7 @@ fn a_replayed_put_is_not_applied_twice() {
     let mut client = cluster.client(0);
     let Read::Found { context, .. } = client.get(&key).unwrap() else { panic!("it was stored") };
     client.put(&key, Value::from("new"), Some(context)).unwrap();
-    let only_new = |client: &mut dynamo_node::client::Client| {
+    let only_new = |client: &mut dynamo_udp::client::Client| {
         let Read::Found { siblings, .. } = client.get(&key).unwrap() else { panic!("gone") };
         let values: Vec<_> = siblings.into_iter().filter_map(|written| written.value).collect();
         assert_eq!(values, [Value::from("new")]);

@@ -4,12 +4,12 @@
 
 #![cfg(feature = "lab")]
 
-use dynamo_judge::long::{Begun, History, Write};
 use dynamo_models::check::{Check, Verdict, internal::with_other_owners};
 use dynamo_models::cluster_model::{Action, ClusterModel, Host, Phase, Puts, State};
 use dynamo_models::scenario::{Museum, Property, Scenario, Versioning};
 use dynamo_models::search::Limits;
 use dynamo_models::trace::Trace;
+use dynamo_properties::long::{Begun, History, Write};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::policy::Policy;
 use dynamo_protocol::store::{Record, RecordKey};

@@ -1,12 +1,12 @@
 //! Tests large values between real processes with the default socket buffers of Linux.
 
 use crate::support::{Cluster, wait_until};
-use dynamo_node::client::{Client, PutError, Read};
-use dynamo_node::faults::FaultConfig;
-use dynamo_node::wire::codec::{self, Frame};
 use dynamo_protocol::ids::{ClientId, Key, RequestId, Value};
 use dynamo_protocol::limits::{MAX_OBJECT_BYTES, MAX_VALUE_BYTES};
 use dynamo_protocol::message::{Operation, Request};
+use dynamo_udp::client::{Client, PutError, Read};
+use dynamo_udp::faults::FaultConfig;
+use dynamo_udp::wire::codec::{self, Frame};
 use std::net::UdpSocket;
 
 /// Linux's default size of a socket's receive buffer (`net.core.rmem_default`), in bytes.

@@ -4,11 +4,11 @@
 use crate::support::{
     Cluster, DYNAMO, PATIENCE, Running, Signal, free_address, patient, wait_until,
 };
-use dynamo_node::client::{Client, Key, PutError, Read, Value};
-use dynamo_node::local::Plan;
 use dynamo_protocol::message::Refusal;
 use dynamo_protocol::ring::{Ring, Strategy};
 use dynamo_protocol::settings::Settings;
+use dynamo_udp::client::{Client, Key, PutError, Read, Value};
+use dynamo_udp::local::Plan;
 use std::fs;
 use std::net::{SocketAddr, UdpSocket};
 use std::os::unix::fs::PermissionsExt as _;

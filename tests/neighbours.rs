@@ -2,9 +2,9 @@
 //! another cluster takes over a member's address, or `--node` lists nodes of both clusters.
 
 use crate::support::{Cluster, PATIENCE, patient, wait_until};
-use dynamo_node::client::{Bulk, Client, Key, Quorum, Read};
-use dynamo_node::local::Plan;
 use dynamo_protocol::settings::Settings;
+use dynamo_udp::client::{Bulk, Client, Key, Quorum, Read};
+use dynamo_udp::local::Plan;
 
 fn cluster(w: u8) -> Cluster {
     Cluster::start_plan(&Plan { cluster: Settings::new(2, 1, w), ..patient(2) })

@@ -3,7 +3,7 @@
 
 use crate::disks::copy;
 use crate::support::{Cluster, wait_until};
-use dynamo_node::client::{Key, Read};
+use dynamo_udp::client::{Key, Read};
 use std::fs;
 use std::ops::Range;
 

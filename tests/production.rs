@@ -32,11 +32,13 @@ fn packages_of(package: &str, arguments: &[&str]) -> String {
 #[test]
 fn a_production_node_has_no_checker_no_museum_and_no_simulator() {
     let (node, all) = (packages(&["--no-default-features"]), packages(&[]));
-    for name in ["dynamo-engine", "dynamo-models", "dynamo-proofs", "dynamo-sim", "stateright"] {
+    for name in
+        ["dynamo-engine", "dynamo-models", "dynamo-proofs", "dynamo-simulator", "stateright"]
+    {
         assert!(has(&all, name), "{name}");
         assert!(!has(&node, name), "{name}");
     }
-    assert!(has(&node, "dynamo-node"));
+    assert!(has(&node, "dynamo-udp"));
     // The deliberate bugs of the museum are a Cargo feature of packages that a production node
     // needs. Checking the list of packages is therefore not enough. Check that the feature is off.
     let features = ["--format", "{p} {f}"];
@@ -46,8 +48,8 @@ fn a_production_node_has_no_checker_no_museum_and_no_simulator() {
 
 #[test]
 fn a_client_compiles_no_storage_engine() {
-    let (client, node) = (packages_of("dynamo-client", &[]), packages_of("dynamo-node", &[]));
-    for name in ["fjall", "lsm-tree", "dynamo-journal", "dynamo-node"] {
+    let (client, node) = (packages_of("dynamo-client", &[]), packages_of("dynamo-udp", &[]));
+    for name in ["fjall", "lsm-tree", "dynamo-journal", "dynamo-udp"] {
         assert!(has(&node, name), "{name}");
         assert!(!has(&client, name), "{name}");
     }
@@ -68,5 +70,5 @@ fn the_tests_reuse_the_build_of_the_command() {
     let changed = command.lines().filter(|line| !tests.lines().any(|it| it == *line));
     let changed =
         std::collections::BTreeSet::from_iter(changed.filter_map(|it| it.split(' ').next()));
-    assert_eq!(changed, ["dynamo-resp"].into(), "only the gateway gets a feature, `tls`");
+    assert_eq!(changed, ["dynamo-redis-gateway"].into(), "only the gateway gets a feature, `tls`");
 }

@@ -7,8 +7,8 @@ use dynamo::replay::{Venue, replay, stage::follow, udp::Cluster};
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::Scenario;
 use dynamo_models::trace::{Trace, TraceFile, replay_on_core};
-use dynamo_node::disk::Sabotage;
 use dynamo_protocol::ids::NodeId;
+use dynamo_udp::disk::Sabotage;
 use std::path::Path;
 use std::process::Command;
 

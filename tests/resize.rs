@@ -2,9 +2,9 @@
 #![cfg(feature = "lab")]
 
 use crate::support::{Cluster, key, wait_until};
-use dynamo_node::client::{Client, Context, Quorum, Read};
-use dynamo_node::local::Plan;
 use dynamo_protocol::settings::{ReadRepair, Settings};
+use dynamo_udp::client::{Client, Context, Quorum, Read};
+use dynamo_udp::local::Plan;
 use std::net::SocketAddr;
 use std::ops::Range;
 use std::sync::Mutex;

@@ -1,9 +1,9 @@
 //! Tests `dynamo resp`, the gateway for Redis clients, with real nodes.
 
 use crate::support::{Cluster, PATIENCE, Running, patient, wait_until};
-use dynamo_node::client::{Key, Merge};
-use dynamo_node::local::Plan;
 use dynamo_protocol::settings::Settings;
+use dynamo_udp::client::{Key, Merge};
+use dynamo_udp::local::Plan;
 use redis_protocol::resp2::decode::decode;
 use redis_protocol::resp2::types::{OwnedFrame, Resp2Frame as _};
 use std::fs;

@@ -3,11 +3,11 @@
 
 #![cfg(feature = "lab")]
 
-use dynamo_lab::replay::{Venue, replay};
 use dynamo_models::check::{Check, Encoding, Outcome, Report};
 use dynamo_models::scenario::{Property, Scenario, ScenarioError, Switch};
 use dynamo_models::search::Limits;
 use dynamo_models::trace::{TraceFile, replay_on_core};
+use dynamo_testbed::replay::{Venue, replay};
 use rand::{SeedableRng as _, seq::IndexedRandom as _};
 
 /// Builds and parses a scenario from a short notation. `cluster` has the settings of `[cluster]`.

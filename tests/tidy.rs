@@ -219,7 +219,7 @@ fn copies_equal_their_originals() {
     let read = |path: &str| fs::read(root().join(path)).unwrap_or_default();
     let manifest: toml::Table = toml::from_slice(&read("Cargo.toml")).unwrap();
     let mut copies =
-        vec![("models/simulations/faults.toml", "src/sim/file/faults.toml".to_owned())];
+        vec![("models/simulations/faults.toml", "src/tools/simulator/file/faults.toml".to_owned())];
     for member in manifest["workspace"]["members"].as_array().unwrap() {
         let copy = |name| (name, format!("{}/{name}", member.as_str().unwrap()));
         copies.extend(["LICENSE-APACHE", "LICENSE-MIT"].map(copy));
@@ -231,15 +231,8 @@ fn copies_equal_their_originals() {
 }
 
 #[test]
-fn src_holds_only_crates_and_a_module_with_a_folder_is_its_mod_rs() {
+fn a_module_with_a_folder_is_its_mod_rs() {
     let mut wrong = Vec::new();
-    for entry in fs::read_dir(root().join("src")).unwrap() {
-        let path = entry.unwrap().path();
-        let is_top = path.ends_with("lib.rs") || path.ends_with("main.rs");
-        if !is_top && !path.join("Cargo.toml").exists() {
-            wrong.push(format!("{} is not a crate", path.display()));
-        }
-    }
     for Source { path, .. } in all_sources() {
         if root().join(&path).with_extension("").is_dir() {
             wrong.push(format!("{path} belongs into its folder, as mod.rs"));
@@ -307,7 +300,7 @@ fn a_banned_word_in_the_core_is_found() {
         "let chance: f64;",
     ] {
         assert!(wrong("src/protocol/x.rs", text) > 0, "{text}");
-        assert_eq!(wrong("src/node/x.rs", text), 0, "{text}");
+        assert_eq!(wrong("src/runtime/udp/x.rs", text), 0, "{text}");
     }
     let innocent = "threads(\"std::x\"); // HashMap\n/* Instant */ let no_std::x = MyHashMap;";
     assert_eq!(wrong("src/protocol/x.rs", innocent), 0);

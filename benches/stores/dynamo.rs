@@ -3,7 +3,7 @@
 use super::servers::Servers;
 use dynamo_harness::internal::{command, finish};
 use dynamo_harness::wait_until;
-use dynamo_node::local::Plan;
+use dynamo_udp::local::Plan;
 use std::path::PathBuf;
 
 pub(crate) fn start(is_sealed: bool, has_journals: bool) -> Option<Servers> {

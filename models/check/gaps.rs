@@ -10,7 +10,7 @@ use crate::cluster_model::Class;
 use crate::scenario::internal::Down;
 use crate::scenario::{Fault, FaultCounts, FaultMode, Property, Scenario};
 
-/// One known difference between real nodes and the model. `src/sim/tests/conformance/` and
+/// One known difference between real nodes and the model. `src/tools/simulator/tests/conformance/` and
 /// `models/tests/inputs.rs` look for differences that this list lacks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]

@@ -2,5 +2,5 @@
 //! detect results from different code.
 
 fn main() -> std::io::Result<()> {
-    dynamo_sources::announce()
+    dynamo_source_hash::announce()
 }

@@ -1,10 +1,10 @@
 //! Tests scenarios in which the checker could easily report `holds` for a property that is false.
 
-use dynamo_judge::clients::{Judge, Verdict};
 use dynamo_models::check::{Check, Gap, Status};
 use dynamo_models::cluster_model::{Action, ClusterModel, Kind};
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::trace::{Event, Trace, TraceFile, replay_on_core};
+use dynamo_properties::clients::{Judge, Verdict};
 use dynamo_protocol::door::Input;
 use dynamo_protocol::message::Answer;
 use dynamo_protocol::store::{Durability, RecordKey, Store as _};

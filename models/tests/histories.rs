@@ -1,11 +1,11 @@
 //! Compares the history checker with the model checker. Both must find the same violations, except
 //! for those that clients cannot observe.
 
-use dynamo_judge::clients::{Judge, Store, Verdict};
 use dynamo_models::cluster_model::{Action, State};
 use dynamo_models::scenario::{Expectation, Museum, Property, Scenario, Tier};
 use dynamo_models::search::Limits;
 use dynamo_models::trace::{Found, Trace, counterexample, model_for};
+use dynamo_properties::clients::{Judge, Store, Verdict};
 use std::collections::BTreeMap;
 
 const MUSEUM: &str = concat!(models!(), "/museum");

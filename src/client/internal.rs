@@ -5,7 +5,7 @@ pub use crate::names::{Host, LOOK_UP_EVERY, Names, Unresolved, is_local, own_add
 pub use crate::routing::SharedTable;
 pub use crate::system::{SimulatedSystem, SimulationGuard, simulate};
 pub use crate::wire::batches::BatchSocket;
-pub use dynamo_shell::internal::Horizons;
+pub use dynamo_server::internal::Horizons;
 
 use crate::system;
 use crate::wire::scan::{Copies, Page, Scan, Span};

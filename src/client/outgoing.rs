@@ -4,7 +4,7 @@ use crate::wire::caller::Caller;
 use crate::wire::codec::Frame;
 use dynamo_protocol::ids::RequestId;
 use dynamo_protocol::message::{Operation, Request};
-use dynamo_shell::internal::PutBody;
+use dynamo_server::internal::PutBody;
 use std::io::Result;
 use std::net::SocketAddr;
 

@@ -11,7 +11,7 @@ use crate::wire::codec::Frame;
 use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::internal::PutResult;
 use dynamo_protocol::message::{Answer, Operation, Refusal, Replicas, Request};
-use dynamo_shell::internal::PutBody;
+use dynamo_server::internal::PutBody;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;

@@ -12,7 +12,7 @@
 use crate::system;
 use crate::wire::{now_ms, now_us};
 use dynamo_protocol::ids::{ClientId, RequestId};
-use dynamo_shell::wire::{
+use dynamo_server::wire::{
     MAX_SESSION_LEAD_MS, SESSION_RANDOM_BITS as RANDOM_BITS, session_started_ms,
 };
 use std::sync::LazyLock;

@@ -8,7 +8,7 @@ use crate::book::Addresses;
 use crate::wire::caller::{Caller, PING_TIMEOUT};
 use anyhow::{Result, bail};
 use dynamo_protocol::membership::Membership;
-use dynamo_shell::internal::{PingFor, is_same_node};
+use dynamo_server::internal::{PingFor, is_same_node};
 use std::net::SocketAddr;
 
 /// Returns an error if the members' addresses lead to a twin of the cluster at `given`.

@@ -5,8 +5,8 @@
 use super::root;
 use dynamo_models::cluster_model::Kind;
 use dynamo_models::scenario::SetupStep;
-use dynamo_node::faults::FaultConfig;
 use dynamo_protocol::policy::Policy;
+use dynamo_udp::faults::FaultConfig;
 use std::fs;
 use toml::Value;
 
@@ -62,7 +62,7 @@ fn keys(source: &str, name: &str, heading: &str, parsed: &Value) -> String {
             None if kind == "boolean" => "`false`".into(),
             None => "none".into(),
         };
-        let most = format!("{:?}", dynamo_shell::delays::MAX_HANDOFF);
+        let most = format!("{:?}", dynamo_server::delays::MAX_HANDOFF);
         let meaning = comment(&above, "/// ").replace("[`MAX_HANDOFF`]", &most);
         let meaning = meaning
             .replace("is `None`", "is not set")
@@ -92,7 +92,7 @@ fn value(kind: &str) -> String {
         "SocketAddr" => "address",
         "Delay" | "Latency" | "Choice" | "Contact" | "Property" => &kind.to_lowercase(),
         "crate::disk::Sabotage" => {
-            let names = dynamo_node::disk::Sabotage::ALL.iter().map(|it| format!("`\"{it}\"`"));
+            let names = dynamo_udp::disk::Sabotage::ALL.iter().map(|it| format!("`\"{it}\"`"));
             &Vec::from_iter(names).join(", ")
         }
         _ if kind.starts_with('(') => "pair",
@@ -112,8 +112,9 @@ const SIMULATION: &str = "nodes = 3
 
 #[test]
 fn the_file_of_the_simulator() {
-    let source = read("src/sim/file/setup.rs") + &read("src/shell/delays.rs");
-    let parsed = Value::try_from(toml::from_str::<dynamo_sim::Setup>(SIMULATION).unwrap()).unwrap();
+    let source = read("src/tools/simulator/file/setup.rs") + &read("src/runtime/server/delays.rs");
+    let parsed =
+        Value::try_from(toml::from_str::<dynamo_simulator::Setup>(SIMULATION).unwrap()).unwrap();
     let mut text = keys(&source, "Setup", "The top level", &parsed);
     for (name, path) in [
         ("Lengths", "timers"),
@@ -150,14 +151,14 @@ fn the_examples_of_the_simulators_values_parse() {
         assert!(examples.contains('`'), "{kind}");
         for example in examples.split('`').skip(1).step_by(2) {
             let file = format!("{SIMULATION}\n{key} = {example}");
-            toml::from_str::<dynamo_sim::Setup>(&file).expect(example);
+            toml::from_str::<dynamo_simulator::Setup>(&file).expect(example);
         }
     }
 }
 
 #[test]
 fn the_faults_of_a_node() {
-    let source = read("src/node/faults.rs");
+    let source = read("src/runtime/udp/faults.rs");
     let file = "partitions = [{ from-ms = 0, until-ms = 1, others = [] }]";
     let parsed = Value::try_from(toml::from_str::<FaultConfig>(file).unwrap()).unwrap();
     let text = keys(&source, "FaultConfig", "`[faults]`", &parsed)

@@ -8,8 +8,8 @@ mod disks;
 mod membership;
 
 use crate::support::{Cluster, wait_until};
-use dynamo_node::config::NodeConfig;
 use dynamo_protocol::settings::Settings;
+use dynamo_udp::config::NodeConfig;
 use std::ops::Range;
 
 const KEYS: Range<usize> = 0..40;

@@ -81,7 +81,7 @@ impl Copy {
         }
         for root in [
             "models/cluster_model/lib.rs",
-            "src/shell/lib.rs",
+            "src/runtime/server/lib.rs",
             "src/client/lib.rs",
             "models/lib.rs",
         ] {
@@ -90,7 +90,10 @@ impl Copy {
         }
         contents.insert("models/examples/runner.rs".into(), include_bytes!("runner.rs").into());
         contents.insert("models/examples/refiner.rs".into(), include_bytes!("refiner.rs").into());
-        contents.insert("src/sim/examples/seeds.rs".into(), include_bytes!("seeds.rs").into());
+        contents.insert(
+            "src/tools/simulator/examples/seeds.rs".into(),
+            include_bytes!("seeds.rs").into(),
+        );
         let copy = workspace.join("target/mistakes");
         write(&copy, &contents);
         Copy(copy)
@@ -261,7 +264,7 @@ pub(crate) const REDUCTION_TESTS: [&str; 4] = ["test", "--release", "--test", "m
 
 const ROUND_TESTS: [&str; 6] = ["test", "--release", "-p", "dynamo-proofs", "--test", "rounds"];
 
-pub(crate) const SIMULATOR_TESTS: [&str; 4] = ["test", "--release", "--test", "sim"];
+pub(crate) const SIMULATOR_TESTS: [&str; 4] = ["test", "--release", "--test", "simulator"];
 
 /// The time limit for one run of the suite or of the core's tests. A planted mistake may cause an
 /// endless loop.

@@ -57,7 +57,7 @@ impl Mistake {
 /// The folder of the core's sources.
 pub(crate) const CORE: &[&str] = &["src/protocol"];
 /// The folder of the shell's sources. The shell is the part of a node that wraps the core.
-pub(crate) const SHELL: &[&str] = &["src/shell"];
+pub(crate) const SHELL: &[&str] = &["src/runtime/server"];
 /// The folder of the client library.
 pub(crate) const CLIENT: &[&str] = &["src/client"];
 /// The sources of the state-space reductions.

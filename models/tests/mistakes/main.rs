@@ -67,7 +67,7 @@ fn every_mistake_compiles() {
         "-p",
         "dynamo-models",
         "-p",
-        "dynamo-shell",
+        "dynamo-server",
         "-p",
         "dynamo-client",
         "--no-default-features",
@@ -231,7 +231,7 @@ fn by_tests(copy: &Copy, catcher: Catcher, asked: &[(usize, &Mistake)], found: &
         copy.build(&[&REDUCTION_TESTS[..], &["--no-run"]].concat());
         Copy::verdicts
     } else {
-        copy.build(&["build", "--release", "-p", "dynamo-sim", "--example", "seeds"]);
+        copy.build(&["build", "--release", "-p", "dynamo-simulator", "--example", "seeds"]);
         Copy::simulate
     };
     assert_eq!(run(copy, 0), None, "without a mistake no promise is broken");

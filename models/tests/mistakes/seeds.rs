@@ -3,9 +3,9 @@
 //! model (`refines`). A deviation from that model is reported only if no other property fails.
 //!
 //! This program is compiled in the copy of the workspace that contains the mistakes, as an example
-//! of `dynamo-sim`. The variable `DYNAMO_MISTAKE` selects the mistake.
+//! of `dynamo-simulator`. The variable `DYNAMO_MISTAKE` selects the mistake.
 
-use dynamo_sim::{Procedure, Refine, Seeds, Setup, Shard, Simulation};
+use dynamo_simulator::{Procedure, Refine, Seeds, Setup, Shard, Simulation};
 use std::num::NonZeroUsize;
 use std::path::Path;
 use std::process::ExitCode;
@@ -25,7 +25,7 @@ load = { clients = 3, keys = 2000, duration-ms = 8000, think = { constant = 50 }
 "#;
 
 fn main() -> ExitCode {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../models/simulations");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../models/simulations");
     let read = |name| Simulation::read(&folder.join(name)).expect("it is one of ours");
     let mut moving = read("procedures.toml");
     let changes = moving.changes.as_mut().expect("it has changes");

@@ -154,7 +154,7 @@ fn what_is_absent_has_its_default() {
 
 #[test]
 fn the_documented_example_is_a_scenario() {
-    let example: String = include_str!("../../scenario/lib.rs")
+    let example: String = include_str!("../../scenario_format/lib.rs")
         .lines()
         .skip_while(|line| *line != "//! ```toml")
         .skip(1)

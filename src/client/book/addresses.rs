@@ -7,7 +7,7 @@
 
 use crate::wire::status::Status;
 use dynamo_protocol::ids::NodeId;
-use dynamo_shell::addresses::of_layouts;
+use dynamo_server::addresses::of_layouts;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 

@@ -6,7 +6,7 @@ use crate::wire::caller::{Caller, PING_TIMEOUT};
 use crate::wire::codec::Frame;
 use crate::wire::status::{Digests, Status};
 use dynamo_protocol::ids::NodeId;
-use dynamo_shell::internal::Cluster;
+use dynamo_server::internal::Cluster;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -14,8 +14,8 @@
 use super::codec::MAX_DATAGRAM_BYTES;
 use super::seal::MAX_SEALED_BYTES;
 use super::socket::{Received, Socket, count_failure};
-use dynamo_shell::counters::Counters;
-use dynamo_shell::internal::Batching;
+use dynamo_server::counters::Counters;
+use dynamo_server::internal::Batching;
 use mio::net::UdpSocket;
 use nix::libc::{in_addr, in_pktinfo, in6_addr, in6_pktinfo};
 use nix::sys::socket::{

@@ -1,6 +1,0 @@
-//! Publishes a hash of this crate's sources. Crates that store this crate's results use the hash to
-//! detect results from different code.
-
-fn main() -> std::io::Result<()> {
-    dynamo_sources::announce()
-}

@@ -1,0 +1,45 @@
+//! Normalises the spelling of a scenario file before it is parsed. Users may write capital letters,
+//! `_` for `-`, `true` for `"on"`, and numbers in quotes. Each value keeps its position in the
+//! file, so that error messages point to the right line.
+
+use super::FaultMode;
+pub(super) use dynamo_protocol::internal::plain;
+use dynamo_text_files::internal::{self, normalise_setting, switch};
+use toml::de::{DeTable, DeValue};
+
+/// The keys outside `[cluster]` whose values are free text, and must not be normalised.
+const VERBATIM: [&str; 3] = ["title", "note", "zone-loss"];
+
+/// The keys outside `[cluster]` that take `on` or `off`, and so also accept `true` and `false`. The
+/// keys of `FaultMode` do too, but are not listed here.
+const SWITCHES: [&str; 3] = ["restored-disks", "tombstones", "hints"];
+
+pub(super) fn normalise(table: &mut DeTable<'_>) {
+    internal::normalise(table, normalise_value);
+}
+
+fn normalise_value(key: &str, value: &mut DeValue<'_>) {
+    match value {
+        _ if VERBATIM.contains(&key) => {}
+        DeValue::Boolean(is_on) if SWITCHES.contains(&key) || key.parse::<FaultMode>().is_ok() => {
+            *value = DeValue::String(switch(*is_on).into());
+        }
+        DeValue::String(text) if key == "steps" => *text = step(text).into(),
+        DeValue::String(text) if key == "gossips" => *text = plain(text).into(),
+        _ => normalise_setting(key, value),
+    }
+}
+
+/// Normalises the spelling of a client's step. The names of keys and of cart items stay unchanged,
+/// because they are case-sensitive.
+fn step(text: &str) -> String {
+    let mut words = Vec::new();
+    for (index, word) in text.split_whitespace().enumerate() {
+        let is_of_cart = words.first().is_some_and(|it| it == "add" || it == "remove");
+        let is_name = index == 1 || (is_of_cart && index == 3);
+        let (name, rest) =
+            word.split_at(if is_name { word.find('@').unwrap_or(word.len()) } else { 0 });
+        words.push(format!("{name}{}", plain(rest)));
+    }
+    words.join(" ")
+}

@@ -1,0 +1,165 @@
+//! Distinguishes two cases that look alike to a node with an empty disk: the first start of a
+//! cluster without `--bootstrap`, and the loss of all founders' disks in an existing cluster. A
+//! *founder* is a member of the cluster's first layout.
+//!
+//! In both cases, all members of the node's layout are *unconfirmed*: they refuse requests, because
+//! their layout may be outdated (`change/confirmation.rs` in the core). To make the cases differ, a
+//! cluster whose layout has changed sends gossip to its founders in every round, even to founders
+//! that have left. If no such message comes for [`QUIET_ROUNDS`] rounds, the unconfirmed nodes
+//! assume that their layout is the present one.
+//!
+//! They assume this only if all founders are unconfirmed. So while one founder is known to have the
+//! present layout, the extra gossip skips the founders that are members and answer.
+
+use super::Shell;
+use crate::wire::codec::Frame;
+use dynamo_protocol::door::Input;
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::membership::{Command, LayoutHash, View};
+use dynamo_protocol::message::{AnyLayout, Message};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::time::Duration;
+
+/// The number of gossip rounds that an unconfirmed node waits for news of a later layout, before it
+/// may assume that its own layout is the present one. The node counts rounds instead of time, so
+/// that its own pauses do not look like silence of the other nodes.
+const QUIET_ROUNDS: u32 = 4;
+
+#[derive(Debug)]
+pub(super) struct Founders {
+    round: Duration,
+    round_ends: Duration,
+    /// The number of rounds since the start, or since the last message from a node with a later
+    /// layout.
+    quiet_rounds: u32,
+    /// The members that have asked this node to confirm their layout, and so are unconfirmed
+    /// themselves. The value is the hash of the membership that the member has sent.
+    unconfirmed: BTreeMap<NodeId, LayoutHash>,
+    /// The members that have sent gossip to this node while it was unconfirmed. They are confirmed
+    /// themselves, but this node may need the confirmation of more than one member.
+    confirmed: BTreeSet<NodeId>,
+    /// Whether, in this round, a founder has sent a message that shows the same layouts (view) as
+    /// this node has.
+    has_heard_founder: bool,
+}
+
+impl Founders {
+    pub(super) fn new(round: Duration, now: Duration) -> Founders {
+        Founders {
+            round,
+            round_ends: now + round,
+            quiet_rounds: 0,
+            unconfirmed: BTreeMap::new(),
+            confirmed: BTreeSet::new(),
+            has_heard_founder: false,
+        }
+    }
+}
+
+impl Shell {
+    /// Returns when the present round ends. Returns `None` if this node has nothing to do in a
+    /// round: it neither waits for a confirmation of its layout, nor has a changed layout to show
+    /// to the founders.
+    pub(super) fn founders_deadline(&self) -> Option<Duration> {
+        let known = self.node.membership()?;
+        let has_work =
+            self.node.is_unconfirmed() || known.version() > 0 || known.change().is_some();
+        (has_work && known.has(self.me.id)).then_some(self.founders.round_ends)
+    }
+
+    /// While this node's layout is unconfirmed, records what a message shows about its sender: that
+    /// the sender is unconfirmed too, that it has a later layout, or that it is confirmed.
+    pub(super) fn watch_layout(&mut self, from: NodeId, view: View, message: &Message) {
+        let Some(known) = self.node.membership().filter(|_| self.node.is_unconfirmed()) else {
+            return;
+        };
+        if let Message::AnyLayout(AnyLayout::News(theirs)) = message
+            && known.has(from)
+            && theirs.digest() == known.digest()
+        {
+            self.founders.unconfirmed.insert(from, theirs.digest());
+        } else if self.node.view().is_before(&view) && !self.observed.other_cluster {
+            self.founders.quiet_rounds = 0;
+        } else if matches!(message, Message::AnyLayout(AnyLayout::Gossip { .. })) && known.has(from)
+        {
+            self.founders.confirmed.insert(from);
+        }
+    }
+
+    /// Records whether an accepted message from `from` shows that a founder has the present layout.
+    /// While one founder has it, the other founders need less extra gossip.
+    pub(super) fn watch_founder(&mut self, from: NodeId, view: View) {
+        if !self.founders.has_heard_founder && view.version > 0 && view == self.node.view() {
+            self.founders.has_heard_founder = self.config.founding().is_some_and(|it| it.has(from));
+        }
+    }
+
+    pub(super) fn end_founders_round(&mut self) {
+        if self.founders_deadline().is_none_or(|due| self.began < due) {
+            return;
+        }
+        self.founders.round_ends = self.now.at + self.founders.round;
+        match self.node.is_unconfirmed() {
+            _ if self.node.is_verifying() => {}
+            true => self.guess_if_quiet(),
+            false => self.call_founders(),
+        }
+        self.founders.has_heard_founder = false;
+    }
+
+    fn guess_if_quiet(&mut self) {
+        let Some(known) = self.node.membership() else { return };
+        let (me, Founders { quiet_rounds, unconfirmed, confirmed, .. }) =
+            (&self.me, &mut self.founders);
+        *quiet_rounds = quiet_rounds.saturating_add(1);
+        let has_asked = |id| id == me.id || unconfirmed.get(&id) == Some(&known.digest());
+        let silent = known.members().filter(|member| !has_asked(member.id));
+        match silent.min_by_key(|member| confirmed.contains(&member.id)) {
+            None if *quiet_rounds >= QUIET_ROUNDS && known.current().has(me.id) => {
+                tracing::warn!(
+                    "{} serves on a layout that no member has confirmed: all its members have empty or restored \
+                     disks, and no other node has called (if the cluster has other members, check the network)",
+                    me.name
+                );
+                self.step(Input::Operator(Command::confirm(self.me.id)));
+            }
+            Some(silent) if *quiet_rounds == QUIET_ROUNDS => tracing::warn!(
+                "{} refuses requests until a member confirms its layout; start {}, or, if the layout has not \
+                 changed, run `dynamo admin up {0} --node {}`",
+                me.name,
+                silent.name,
+                me.address
+            ),
+            _ => {}
+        }
+    }
+
+    fn call_founders(&mut self) {
+        let Some(founding) = self.config.founding() else { return };
+        let Some(known) = self.node.membership() else { return };
+        let may_guess = !founding.has(self.me.id) && !self.founders.has_heard_founder;
+        let mut addresses = BTreeSet::new();
+        for founder in founding.members().map(|member| member.id) {
+            let is_silent = self.is_silent(founder);
+            let answers = known.has(founder) && !is_silent && self.book.heard(founder).is_some();
+            if may_guess || !answers {
+                addresses.extend(self.book.of_founder(founder, is_silent));
+            }
+        }
+        for address in addresses {
+            self.show_view(address);
+        }
+    }
+
+    /// Sends a gossip message to `address`, which shows the receiver this node's layout version.
+    ///
+    /// The message does not come from the core, so the sender's journal does not record it.
+    /// `src/runtime/journal/join.rs` recognises it by `done: false` and `asks: false`, so keep these
+    /// values.
+    pub(super) fn show_view(&mut self, address: SocketAddr) {
+        let Some(known) = self.node.membership() else { return };
+        let message = AnyLayout::Gossip { digest: known.digest(), done: false, asks: false }.into();
+        self.send_to(address, &Frame::Peer { from: self.me.id, view: self.node.view(), message });
+    }
+}

@@ -1,0 +1,103 @@
+//! The production node: the protocol core behind a UDP socket, with its records in a log on disk.
+//!
+//! The node's logic is in [`dynamo_server::Shell`]. One thread in this crate receives datagrams,
+//! commits all writes of an event-loop iteration together, and then sends the answers. If a commit
+//! or a read fails, the process exits and sends nothing.
+//!
+//! | module | purpose |
+//! |---|---|
+//! | `server`, `gather`, `stop`, `probe` | the event loop, its group commit, how it ends, and how it is asked for metrics |
+//! | `stepped` | a node that takes one step at a time, for replays |
+//! | `start`, `founding` | checks that the disk belongs to this node and this cluster |
+//! | [`disk`], `files`, `format`, `room` | the store: its log on a disk, its format, free space |
+//! | `watermark` | notices a store that is older than what the node has acknowledged |
+//! | `migrate`, `replace` | replace the store of an earlier version, or a damaged one |
+//! | `socket`, `wire` | sockets of nodes and clients |
+//! | `config_file`, `host_names`, `hosts` | resolve the host names of the configuration file, at the start and again |
+//! | `recording` | the journal of the node's inputs, for `dynamo audit` |
+//! | [`client`] | the client library (the crate `dynamo-client`) |
+//! | [`config`], `local` | the configuration file; a cluster of child processes on one machine |
+//! | [`faults`], `carrier` | injected packet loss and latency, for tests |
+
+#![warn(missing_docs)]
+
+#[doc(hidden)]
+pub mod carrier;
+pub mod config;
+mod config_file;
+pub mod disk;
+pub mod faults;
+mod files;
+mod format;
+mod founding;
+mod gather;
+mod host_names;
+mod hosts;
+#[doc(hidden)]
+pub mod local;
+mod lock;
+mod migrate;
+mod probe;
+mod recording;
+mod replace;
+mod room;
+mod server;
+mod socket;
+#[doc(hidden)]
+pub mod start;
+#[doc(hidden)]
+pub mod stepped;
+mod stop;
+mod watermark;
+
+pub use dynamo_client as client;
+#[doc(hidden)]
+pub use dynamo_client::wire;
+pub use probe::Probe;
+pub use server::Server;
+pub use stop::Stopper;
+
+/// Why a node does not start, or has to stop.
+#[derive(Debug, thiserror::Error)]
+pub enum NodeError {
+    /// The node cannot bind this address.
+    #[error("cannot listen on {0}: {1}; stop what listens there, or choose another address")]
+    Listen(std::net::SocketAddr, std::io::Error),
+    /// The socket failed while the node was running.
+    #[error("the socket failed: {0}")]
+    Socket(#[from] std::io::Error),
+    /// The data folder cannot be used.
+    #[error(transparent)]
+    Disk(#[from] disk::DiskError),
+    /// The configuration is inconsistent, or does not match the data folder. The message says what
+    /// to change.
+    #[error(transparent)]
+    Refused(#[from] anyhow::Error),
+}
+
+/// Items for the other crates of this project. They are not an API, and may change in any version.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::config_file::ConfigFile;
+
+    use crate::local::{Event, LocalCluster, Plan};
+    use std::path::Path;
+    use std::sync::mpsc::Sender;
+
+    /// Like [`LocalCluster::start`], for a `folder` that was restored from a backup. Starts the
+    /// nodes with `--restored`.
+    #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
+    pub fn start_restored(
+        binary: &Path,
+        plan: &Plan,
+        folder: &Path,
+        events: &Sender<Event>,
+    ) -> anyhow::Result<LocalCluster> {
+        LocalCluster::start_with(binary, plan, folder, &["--restored"], events)
+    }
+
+    /// The index and the process id of each running node.
+    pub fn processes(cluster: &LocalCluster) -> impl Iterator<Item = (usize, u32)> {
+        cluster.processes()
+    }
+}

@@ -1,0 +1,134 @@
+//! Tests the alias of a node: the id to which clients address their puts. It changes when the node
+//! may have lost its record of applied puts, so that a repeated put is not applied twice.
+
+use dynamo_fixtures::Disk;
+use dynamo_protocol::door::{Input, Start};
+use dynamo_protocol::ids::{NodeId, RequestId};
+use dynamo_protocol::message::{Answer, Operation, Request};
+use dynamo_protocol::node::Node;
+use dynamo_protocol::settings::Settings;
+use dynamo_protocol::versions::Incarnation;
+use dynamo_server::Shell;
+use dynamo_server::internal::{Notice, PingFor};
+use dynamo_server::node::Now;
+use dynamo_server::wire::codec::Frame;
+use dynamo_server::wire::endpoint::{Endpoint, QUEUE_BYTES};
+use dynamo_server::wire::last_session_of;
+use dynamo_udp::local::Plan;
+use rand_xoshiro::rand_core::SeedableRng;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+const ID: NodeId = NodeId(0);
+const CLOCK_MS: u64 = 1 << 40;
+const NOW: Now = Now { at: Duration::ZERO, clock_us: 1000 * CLOCK_MS };
+
+/// The nonce for a ping as release 0.1.6 sends it. That release uses an arbitrary random number,
+/// whereas newer clients encode in the nonce whether they want the id or the alias.
+const RELEASED_NONCE: u64 = 7;
+
+/// Starts the only node of a cluster on an empty disk.
+fn started(start: Start) -> Shell<Disk> {
+    let plan = Plan { nodes: 1, cluster: Settings::new(1, 1, 1), ..Plan::default() };
+    let config = plan.configs(Path::new("unused")).unwrap().remove(0);
+    let protocol = Arc::new(config.protocol().unwrap());
+    let mut node = Node::new(protocol.clone(), ID, Disk::default());
+    let effects = node.handle(Input::Start(start));
+    let about = config.about(protocol, ID).unwrap();
+    let mut shell = Shell::new(about, (node, effects), SeedableRng::seed_from_u64(0), NOW);
+    let (Start::Bootstrap { incarnation } | Start::Amnesia { incarnation, .. }) = start else {
+        panic!("{start:?} needs a disk with data");
+    };
+    shell.step(Input::Verify { life: incarnation, latest: last_session_of(CLOCK_MS) });
+    shell
+}
+
+fn first_start() -> Shell<Disk> {
+    started(Start::Bootstrap { incarnation: Incarnation(1) })
+}
+
+fn after_lost_disk() -> Shell<Disk> {
+    started(Start::Amnesia { incarnation: Incarnation(2), latest: last_session_of(CLOCK_MS) })
+}
+
+fn address(port: u16) -> SocketAddr {
+    ([10, 0, 0, 1], port).into()
+}
+
+/// A bare client endpoint, through which a test sends hand-made frames to a node.
+struct Sender(Endpoint);
+
+impl Sender {
+    fn new() -> Sender {
+        Sender(Endpoint::new(0, QUEUE_BYTES))
+    }
+
+    /// Sends `frame` to the node, and returns its answer. Skips the notices that the node sends
+    /// unasked.
+    fn ask(&mut self, shell: &mut Shell<Disk>, frame: &Frame) -> Frame {
+        let (client, node) = (address(1), address(2));
+        self.0.queue(node, frame, NOW.at);
+        self.0.release(NOW.at);
+        shell.receive(client, &self.0.next(NOW.at).unwrap().bytes);
+        while shell.handle_next() {}
+        shell.release(NOW.at);
+        let mut answers = Vec::new();
+        while let Some(datagram) = shell.next_datagram() {
+            answers.extend(self.0.receive(node, &datagram.bytes, NOW.at));
+        }
+        answers.into_iter().find(|answer| Notice::of(answer).is_none()).unwrap()
+    }
+
+    fn ping(&mut self, shell: &mut Shell<Disk>, nonce: u64) -> NodeId {
+        match self.ask(shell, &Frame::Ping { nonce }) {
+            Frame::Pong { node, .. } => node,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    /// Sends a put addressed to `addressee`, and returns the answer. The put's session starts five
+    /// seconds ahead of the node's clock, so a node that has just lost its disk does not refuse the
+    /// session as too old.
+    fn put(&mut self, shell: &mut Shell<Disk>, addressee: NodeId) -> Answer {
+        let id = RequestId { client: last_session_of(CLOCK_MS + 5_000), sequence: 1 };
+        let operation = Operation::Put { context: None, value: Some("v".into()) };
+        let put = Frame::Request(Request { id, key: "k".into(), operation, quorum: None });
+        self.0.address_puts(address(2), addressee);
+        match self.ask(shell, &put) {
+            Frame::Reply { answer, .. } => answer,
+            other => panic!("{other:?}"),
+        }
+    }
+}
+
+#[test]
+fn a_new_disk_answers_a_put_for_the_lost_one_with_maybe_applied() {
+    let (mut client, mut old, mut new) = (Sender::new(), first_start(), after_lost_disk());
+    let alias = client.ping(&mut old, PingFor::Alias.nonce(1));
+    assert!(matches!(client.put(&mut old, alias), Answer::Stored { .. }));
+    assert_eq!(client.put(&mut new, alias), Answer::TimedOut);
+    assert_eq!(new.counters().get("puts-for-other-nodes"), 1);
+    assert_eq!(client.ping(&mut new, PingFor::Id.nonce(1)), ID);
+}
+
+/// A client of release 0.1.6 repeats a put only if the id in the node's pong equals the id that the
+/// put was addressed to. A node that has lost its disk answers with its alias to prevent that.
+#[test]
+fn a_released_client_takes_a_new_disk_for_another_node() {
+    let (mut client, mut old, mut new) = (Sender::new(), first_start(), after_lost_disk());
+    assert!(matches!(client.put(&mut old, ID), Answer::Stored { .. }));
+    assert_eq!(client.ping(&mut old, RELEASED_NONCE), ID, "this node has lost nothing");
+    let alias = client.ping(&mut new, RELEASED_NONCE);
+    assert_ne!(alias, ID);
+    assert_ne!(client.put(&mut new, alias), Answer::TimedOut, "its next put reaches the core");
+}
+
+#[test]
+fn a_released_client_may_repeat_a_put_that_it_begins_after_the_loss() {
+    let (mut client, mut new) = (Sender::new(), after_lost_disk());
+    assert_eq!(client.ping(&mut new, RELEASED_NONCE), ID);
+    client.put(&mut new, ID);
+    assert_eq!(client.ping(&mut new, RELEASED_NONCE), ID);
+}

@@ -1,0 +1,208 @@
+//! `dynamo simulate`: seeded runs of a cluster with faults.
+
+mod incident;
+mod promised;
+mod text;
+
+use super::{cores, heed_interruptions, is_interrupted, judged, say};
+use anyhow::{Context as _, bail, ensure};
+use clap::Args;
+use dynamo_simulator::internal::sweep_until;
+use dynamo_simulator::{
+    Changes, Library, Outcome, Property, Refine, Seeds, Setup, Shard, Simulation, Steady, Sum,
+};
+use indicatif::ProgressBar;
+use std::num::NonZeroUsize;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+/// Simulate a cluster with faults, and check every answer.
+///
+/// Clients read and write while messages, nodes and disks fail. Then the faults end, and the
+/// replicas must become equal. The same file and seed give the same output on every machine. The
+/// folder models/simulations has setups to start from.
+#[derive(Args)]
+#[command(after_help = "\
+Exit codes: 0 every property holds, 1 one is violated or a step deviates from the proved model, 2 Ctrl-C came first, 64 bad \
+usage or input.
+
+Examples:
+  dynamo simulate --runs 1000
+  dynamo simulate risky.toml --seed 17 --refine all
+  dynamo simulate risky.toml --minimise lost.json       # then: dynamo replay lost.json")]
+pub(crate) struct SimulateArgs {
+    /// The setup: cluster, clients and faults [default: five nodes and a mix of all faults]
+    #[arg(value_name = "FILE")]
+    file: Option<PathBuf>,
+    /// The first seed
+    #[arg(long, default_value_t = 0)]
+    seed: u64,
+    /// Number of runs. Each run uses the next seed
+    #[arg(long, default_value_t = 1)]
+    runs: u64,
+    /// Simulate only shard I of N, counted from 0: the shards 0/4 to 3/4 together cover all runs
+    #[arg(long, value_name = "I/N", default_value = "0/1")]
+    shard: Shard,
+    /// Threads [default: one per core]
+    #[arg(long, value_name = "COUNT")]
+    threads: Option<NonZeroUsize>,
+    /// Which steps to compare with the proved model (`dynamo prove`): off, sample (the first 20,000
+    /// steps of every 100th run) or all (several times slower)
+    #[arg(long, value_name = "STEPS", default_value = "sample", conflicts_with_all = ["shrink", "minimise"])]
+    refine: Refine,
+    /// If the run of --seed violates a property, search for a smaller setup that violates it too.
+    /// Write the smallest one found to this file
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["runs", "shard", "json"])]
+    shrink: Option<PathBuf>,
+    /// If the run of --seed violates a property, search the model for the shortest run that
+    /// violates it too. Write that run to this file
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["runs", "shard", "json", "shrink"])]
+    minimise: Option<PathBuf>,
+    /// Print one JSON object, as `dynamo merge` reads it
+    #[arg(long)]
+    json: bool,
+}
+
+/// Runs `dynamo simulate`.
+///
+/// # Errors
+/// Fails with a one-sentence message on bad usage or input. Also fails if a file or standard output
+/// cannot be written.
+pub(crate) fn run(args: SimulateArgs) -> anyhow::Result<ExitCode> {
+    heed_interruptions()?;
+    let mut simulation =
+        args.file.as_deref().map_or_else(|| Ok(Setup::usual().into()), Simulation::read)?;
+    crate::warn_of_zones(&simulation.setup.cluster.zones);
+    promised::demand(&mut simulation);
+    if let Some(file) = &args.shrink {
+        return smaller(&simulation, args.seed, file);
+    }
+    if let Some(file) = &args.minimise {
+        return incident::minimise(&simulation, args.seed, file);
+    }
+    let seeds = Seeds { seed: args.seed, runs: args.runs, shard: args.shard };
+    seeds.check()?;
+    let progress = ProgressBar::new(seeds.here().count() as u64);
+    let threads = args.threads.unwrap_or_else(cores);
+    let show = |done| {
+        progress.set_position(done);
+        true
+    };
+    let swept = sweep_until(&simulation, seeds, args.refine, threads, &show, &crate::INTERRUPTED);
+    progress.finish_and_clear();
+    let (outcome, refinement, is_complete) = swept?;
+    let refinement = (args.refine != Refine::Off).then_some(refinement);
+    let Simulation { setup, changes, steady, library, .. } = simulation;
+    let sum = Sum { refinement, ..Sum::new(setup, seeds, outcome, is_complete) };
+    let results = Results { sum, changes, steady, library };
+    tell(&results, args.file.as_deref(), args.json)?;
+    Ok(code(&results.sum, is_complete))
+}
+
+/// The output of `--json`.
+#[derive(serde::Serialize)]
+struct Results {
+    #[serde(flatten)]
+    sum: Sum,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    changes: Option<Changes>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    steady: Option<Steady>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    library: Option<Library>,
+}
+
+impl Results {
+    fn parse(text: &str) -> serde_json::Result<Results> {
+        let mut object: serde_json::Map<_, _> = serde_json::from_str(text)?;
+        let changes = object.remove("changes").map(serde_json::from_value).transpose()?;
+        let steady = object.remove("steady").map(serde_json::from_value).transpose()?;
+        let library = object.remove("library").map(serde_json::from_value).transpose()?;
+        Ok(Results { sum: serde_json::from_value(object.into())?, changes, steady, library })
+    }
+
+    fn merge(&mut self, other: &Results) -> anyhow::Result<()> {
+        ensure!(
+            self.changes == other.changes,
+            "it has other [changes]; merge only files of one sweep"
+        );
+        ensure!(
+            self.steady == other.steady,
+            "it has another [steady]; merge only files of one sweep"
+        );
+        ensure!(
+            self.library == other.library,
+            "only one of the files has [library]; merge only files of one sweep"
+        );
+        self.sum.merge(&other.sum)
+    }
+}
+
+/// Runs `dynamo merge` on the shards of a simulation. The caller passes the files' contents in
+/// `texts`, because a file may be a pipe, which can be read only once.
+///
+/// # Errors
+/// Fails with a one-sentence message if a file is invalid, or cannot be merged with the others.
+pub(super) fn merge(files: &[PathBuf], texts: &[String], json: bool) -> anyhow::Result<ExitCode> {
+    let mut whole: Option<Results> = None;
+    for (file, text) in files.iter().zip(texts) {
+        let name = || file.display().to_string();
+        let part = Results::parse(text)
+            .with_context(|| format!("{} is not the output of `dynamo simulate --json`", name()))?;
+        part.sum.check().with_context(name)?;
+        match &mut whole {
+            Some(whole) => whole.merge(&part).with_context(name)?,
+            None => whole = Some(part),
+        }
+    }
+    let Some(whole) = whole else { bail!("there is no file") };
+    tell(&whole, None, json)?;
+    Ok(code(&whole.sum, whole.sum.is_whole()))
+}
+
+fn code(sum: &Sum, is_whole: bool) -> ExitCode {
+    judged(sum.wrongs().next().is_some() || sum.deviation().is_some(), is_whole)
+}
+
+fn tell(results: &Results, file: Option<&Path>, json: bool) -> anyhow::Result<()> {
+    match json {
+        true => say(format_args!("{}\n", serde_json::to_string(results)?)),
+        false => say(format_args!("{}\n", text::of(&results.sum, file))),
+    }
+}
+
+/// Simulates `seed`. Returns the outcome, and the first guaranteed property that the run violates.
+fn violated(simulation: &Simulation, seed: u64) -> anyhow::Result<(Outcome, Property)> {
+    let (setup, outcome) = (&simulation.setup, simulation.run(seed)?);
+    let broken = outcome.violations.keys().copied().find(|property| setup.must_hold(*property));
+    let property = broken.with_context(|| format!("nothing is wrong in the run of seed {seed}"))?;
+    Ok((outcome, property))
+}
+
+/// Writes a smaller setup that violates the same property as the run of `seed`.
+fn smaller(simulation: &Simulation, seed: u64, file: &Path) -> anyhow::Result<ExitCode> {
+    let (_, property) = violated(simulation, seed)?;
+    let progress = ProgressBar::new_spinner();
+    let shrunk = simulation.shrink(seed, property, &|| {
+        progress.tick();
+        !is_interrupted()
+    })?;
+    progress.finish_and_clear();
+    let Some((smaller, seed)) = shrunk else { bail!("the run of seed {seed} cannot be repeated") };
+    let path = file.display();
+    let head = format!("# Violates {property}: dynamo simulate {path} --seed {seed}\n");
+    std::fs::write(file, head + &smaller.to_toml()?)
+        .with_context(|| format!("cannot write {path}"))?;
+    let requests = smaller.run(seed)?.requests;
+    let of = |count: u64, what: &str| match count {
+        1 => format!("1 {what}"),
+        _ => format!("{count} {what}s"),
+    };
+    let (requests, faults) = (of(requests, "request"), smaller.setup.faults.events.len() as u64);
+    say(format_args!(
+        "{property} is violated by {requests} and {}; see it again:\n  \
+         dynamo simulate {path} --seed {seed}\n",
+        of(faults, "fault"),
+    ))?;
+    Ok(ExitCode::FAILURE)
+}

@@ -1,0 +1,298 @@
+//! The `dynamo` command line, with one file for each subcommand (verb). A subcommand parses its
+//! arguments, calls a library and prints the result.
+
+#![warn(missing_docs)]
+
+#[doc(hidden)]
+pub mod bench;
+mod completions;
+#[doc(hidden)]
+pub mod contexts;
+#[doc(hidden)]
+pub mod export;
+mod help;
+#[cfg(feature = "lab")]
+mod lab;
+mod settings;
+mod signals;
+mod spelling;
+mod store;
+mod terminal;
+mod unused;
+
+/// An empty stand-in for the module `lab`. A build without the feature `lab`, as used in
+/// production, has no subcommands for checking, simulating or fault injection.
+#[cfg(not(feature = "lab"))]
+mod lab {
+    #[derive(clap::Subcommand)]
+    pub(super) enum Ask {}
+    pub(super) type Test = Ask;
+
+    impl Ask {
+        pub(super) fn run(self) -> anyhow::Result<std::process::ExitCode> {
+            match self {}
+        }
+    }
+}
+
+pub(crate) use dynamo_protocol::words::hex;
+
+use anyhow::Context as _;
+use clap::{FromArgMatches as _, Parser, Subcommand};
+use comfy_table::{ContentArrangement, Table, presets};
+use std::ffi::OsString;
+use std::fmt::Display;
+use std::fs;
+use std::io::{ErrorKind, Write as _};
+use std::path::Path;
+use std::process::ExitCode;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// Amazon's Dynamo as a Stateright model and a store: model-checked, simulated and run over UDP.
+#[derive(Parser)]
+#[command(name = "dynamo", version = env!("DYNAMO_VERSION"), max_term_width = 100)]
+#[command(subcommand_value_name = "VERB")]
+struct Cli {
+    #[command(subcommand)]
+    verb: Verb,
+}
+
+/// The subcommands, in the order in which `dynamo --help` lists them within its sections.
+#[derive(Subcommand)]
+enum Verb {
+    #[command(flatten)]
+    Ask(lab::Ask),
+    Cluster(store::cluster::ClusterArgs),
+    Node(store::node::NodeArgs),
+    Put(store::put::PutArgs),
+    Get(store::get::GetArgs),
+    Delete(store::put::DeleteArgs),
+    Keys(store::bulk::KeysArgs),
+    Export(store::bulk::ExportArgs),
+    Import(store::bulk::ImportArgs),
+    Resp(store::resp::RespArgs),
+    Secrets(store::secrets::SecretsArgs),
+    Status(store::status::StatusArgs),
+    Admin(store::admin::AdminArgs),
+    Ring(store::ring::RingArgs),
+    Bench(store::bench::BenchArgs),
+    #[command(flatten)]
+    Test(lab::Test),
+    Completions(completions::CompletionsArgs),
+}
+
+impl Verb {
+    fn run(self) -> anyhow::Result<ExitCode> {
+        match self {
+            Verb::Ask(verb) => verb.run(),
+            Verb::Cluster(args) => store::cluster::run(args),
+            Verb::Node(args) => store::node::run(args),
+            Verb::Put(args) => store::put::run(args),
+            Verb::Get(args) => store::get::run(args),
+            Verb::Delete(args) => store::put::delete(args),
+            Verb::Keys(args) => store::bulk::keys(args),
+            Verb::Export(args) => store::bulk::export(args),
+            Verb::Import(args) => store::bulk::import(args),
+            Verb::Resp(args) => store::resp::run(args),
+            Verb::Secrets(args) => store::secrets::run(args),
+            Verb::Bench(args) => store::bench::run(args),
+            Verb::Status(args) => store::status::run(args),
+            Verb::Admin(args) => store::admin::run(args),
+            Verb::Ring(args) => store::ring::run(args),
+            Verb::Test(verb) => verb.run(),
+            Verb::Completions(args) => completions::run(args),
+        }
+    }
+}
+
+/// Returns the command line, with a separator inserted after the last address of `--node`. Without
+/// the separator, `get --node 127.0.0.1:7400 cart` would parse the key `cart` as an address.
+fn words(given: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
+    const VERBS: [&str; 7] = ["get", "put", "delete", "export", "backup", "import", "restore"];
+    // Require at least three digits for a port, so that `cart:1` is parsed as a key, not as an
+    // address.
+    let is_port = |text: &str| text.len() > 2 && text.parse::<u16>().is_ok();
+    let is_node = |text: &str| text.rsplit_once(':').is_some_and(|(_, port)| is_port(port));
+    let (mut words, mut nodes) = (Vec::<OsString>::new(), None);
+    for word in given {
+        let text = word.to_string_lossy();
+        let has_key = words.get(1).is_some_and(|verb| VERBS.iter().any(|it| verb == it));
+        nodes = match nodes {
+            _ if text.starts_with('-') && text != "-" => (has_key && text == "--node").then_some(0),
+            Some(count) if count == 0 || is_node(&text) => Some(count + 1),
+            Some(_) => {
+                words.push(END_OF_NODES.into());
+                None
+            }
+            None => None,
+        };
+        words.push(word);
+    }
+    words
+}
+
+/// The separator that [`words`] inserts after the last address of `--node`.
+const END_OF_NODES: &str = ";";
+
+/// Parses the command line, and warns of flags that have no effect.
+fn parse(mut words: Vec<OsString>) -> Result<Cli, clap::Error> {
+    let mut command = help::command();
+    spelling::normalise(&command, &mut words);
+    let matches = command.try_get_matches_from_mut(words)?;
+    unused::warnings(&command, &matches).into_iter().for_each(tell);
+    Cli::from_arg_matches(&matches)
+}
+
+/// Runs the command `dynamo` with the arguments of this process, and returns its exit code.
+pub fn main() -> ExitCode {
+    let json = std::env::args_os().take_while(|word| word != "--").any(|word| word == "--json");
+    let result = match parse(words(std::env::args_os())) {
+        Ok(cli) => cli.verb.run(),
+        Err(error) if json && error.use_stderr() => Err(anyhow::anyhow!(first_sentence(&error))),
+        Err(error) => {
+            let _ = error.print();
+            return if error.use_stderr() { BAD_USAGE.into() } else { ExitCode::SUCCESS };
+        }
+    };
+    match result {
+        Ok(code) => code,
+        Err(error) if is_closed_output(&error) => CLOSED_OUTPUT.into(),
+        Err(error) => {
+            if !json || say_error(&error).is_err() {
+                tell(format_args!("error: {error:#}"));
+            }
+            BAD_USAGE.into()
+        }
+    }
+}
+
+static INTERRUPTED: AtomicBool = AtomicBool::new(false);
+
+/// Catches Ctrl-C from now on. Long work must call [`is_interrupted`] regularly and stop.
+fn heed_interruptions() -> anyhow::Result<()> {
+    signals::on_stop(interrupt)
+}
+
+/// Asks all long-running work in this process to stop, just as Ctrl-C does.
+fn interrupt() {
+    INTERRUPTED.store(true, Ordering::Relaxed);
+}
+
+fn is_interrupted() -> bool {
+    INTERRUPTED.load(Ordering::Relaxed)
+}
+
+/// Warns if two zone names are so similar that one is probably a typo. A process prints these
+/// warnings only once.
+fn warn_of_zones<'a>(zones: impl IntoIterator<Item = &'a String>) {
+    static HAS_WARNED: AtomicBool = AtomicBool::new(false);
+    let warnings = dynamo_text_files::internal::similar_zones(zones);
+    if !warnings.is_empty() && !HAS_WARNED.swap(true, Ordering::Relaxed) {
+        warnings.iter().for_each(|warning| tell(format_args!("warning: {warning}")));
+    }
+}
+
+/// Returns the first sentence of a clap error, without the usage text that follows.
+fn first_sentence(error: &clap::Error) -> String {
+    let text = error.render().to_string();
+    let lines = text.lines().take_while(|line| !line.trim().is_empty());
+    let sentence = lines.map(str::trim).collect::<Vec<_>>().join(" ");
+    sentence.trim_start_matches("error: ").into()
+}
+
+/// Creates a table with borders. Its cells wrap, so that the table is at most [`terminal::width`]
+/// wide.
+fn table<'a>(header: impl IntoIterator<Item = &'a str>) -> Table {
+    let mut table = Table::new();
+    table.load_style(presets::UTF8_FULL_CONDENSED).set_header(header);
+    table.set_content_arrangement(ContentArrangement::Dynamic).set_width(terminal::width());
+    table
+}
+
+/// Makes `text` safe to print on one line: escapes characters that move the cursor or change the
+/// writing direction.
+fn visible(text: &str) -> String {
+    let hides = |char: char| {
+        char.is_control()
+            || matches!(char, '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+    };
+    let shown = |char: char| match hides(char) {
+        true => char.escape_default().to_string(),
+        false => char.to_string(),
+    };
+    text.chars().map(shown).collect()
+}
+
+fn say(text: impl Display) -> anyhow::Result<()> {
+    say_bytes(text.to_string().as_bytes())
+}
+
+fn say_bytes(bytes: &[u8]) -> anyhow::Result<()> {
+    let mut out = std::io::stdout().lock();
+    out.write_all(bytes).and_then(|()| out.flush()).context("cannot write to standard output")
+}
+
+/// Prints a line on standard error, or nothing if standard error is closed.
+fn tell(text: impl Display) {
+    let _ = writeln!(std::io::stderr(), "{text}");
+}
+
+fn write(file: &Path, content: impl AsRef<[u8]>) -> anyhow::Result<()> {
+    fs::write(file, content).with_context(|| format!("cannot write {}", file.display()))
+}
+
+/// Prints an error that came from a cluster or node, and returns exit code 1. Do not use this for
+/// bad usage or input: return `Err` instead, which gives exit code 64.
+fn fail(error: &anyhow::Error, json: bool) -> anyhow::Result<ExitCode> {
+    match json {
+        true => say_error(error)?,
+        false => tell(format_args!("error: {error:#}")),
+    }
+    Ok(ExitCode::FAILURE)
+}
+
+/// Prints an error in the form that `--json` uses: one object on standard output.
+fn say_error(error: &anyhow::Error) -> anyhow::Result<()> {
+    say(format_args!("{}\n", serde_json::json!({ "error": format!("{error:#}") })))
+}
+
+/// Whether `error` says that the reader of standard output has closed it.
+fn is_closed_output(error: &anyhow::Error) -> bool {
+    error.downcast_ref().is_some_and(|error: &std::io::Error| error.kind() == ErrorKind::BrokenPipe)
+}
+
+/// The exit code that shells report for a program killed by SIGPIPE: 128 + 13.
+const CLOSED_OUTPUT: u8 = 141;
+
+/// The exit code for bad usage or input: `EX_USAGE` in `sysexits.h`.
+const BAD_USAGE: u8 = 64;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_may_follow_the_nodes() {
+        let marked = |text: &str| {
+            let words = words(text.split(' ').map(OsString::from));
+            words.join(std::ffi::OsStr::new(" ")).into_string().expect("it was text")
+        };
+        for (given, expected) in [
+            ("dynamo get --node a:7400 cart", "dynamo get --node a:7400 ; cart"),
+            (
+                "dynamo get --node a:7400 b:7401 cart:1 --json",
+                "dynamo get --node a:7400 b:7401 ; cart:1 --json",
+            ),
+            ("dynamo put --node a:7400 k v", "dynamo put --node a:7400 ; k v"),
+            ("dynamo get cart --node a:7400 b:7401", "dynamo get cart --node a:7400 b:7401"),
+            ("dynamo ring --node A B C:2", "dynamo ring --node A B C:2"),
+        ] {
+            assert_eq!(marked(given), expected);
+        }
+    }
+
+    #[test]
+    fn nothing_in_a_line_hides_the_rest_of_it() {
+        assert_eq!(visible("käse \u{202e}\n1"), "käse \\u{202e}\\n1");
+    }
+}

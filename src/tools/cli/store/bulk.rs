@@ -1,0 +1,277 @@
+//! `dynamo keys`, `dynamo export` and `dynamo import`.
+
+use super::connect::{Contact, host};
+use super::get::escaped;
+use super::{fail, is_closed_output, say, tell};
+use crate::export::{Bytes, Export, Import};
+use crate::{heed_interruptions, is_interrupted};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use dynamo_udp::client::internal::{Horizons, Host, scan_within};
+use dynamo_udp::client::{Bulk, Key, Span};
+use indicatif::{ProgressBar, ProgressStyle};
+use serde_json::json;
+use std::fs::{File, TryLockError};
+use std::io::{BufRead, BufReader, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+/// List the keys that have a value, in sorted order.
+///
+/// The list includes every key that was stored before the command began and is not deleted while it
+/// runs. At most W-1 nodes may be down.
+#[derive(clap::Args)]
+#[command(after_help = "\
+Exit codes: 0 done, 1 too few nodes answer, 64 bad usage or input.
+
+Examples:
+  dynamo keys
+  dynamo keys --prefix cart: | wc -l")]
+pub(crate) struct KeysArgs {
+    /// List only the keys that begin with this prefix
+    #[arg(long, default_value = "", hide_default_value = true)]
+    prefix: String,
+    /// Print one JSON object for each key
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    contact: Contact,
+}
+
+/// Write all keys to a file while clients are served: a backup, as JSON lines.
+///
+/// The file has every write that was acknowledged before the export began, with siblings, contexts
+/// and tombstones. It is not a snapshot: it may have some later writes too.
+#[derive(clap::Args)]
+#[command(
+    alias = "backup",
+    after_help = "\
+Exit codes: 0 the file is whole, 1 it is not, 64 bad usage or input.
+
+Examples:
+  dynamo export backup.jsonl
+  dynamo export backup.jsonl --resume
+  dynamo export - --prefix cart: | gzip > carts.jsonl.gz"
+)]
+pub(crate) struct ExportArgs {
+    /// A new file; `-` is standard output
+    file: PathBuf,
+    /// Export only the keys that begin with this prefix
+    #[arg(long, default_value = "", hide_default_value = true)]
+    prefix: String,
+    /// Continue an interrupted export in the same file
+    #[arg(long)]
+    resume: bool,
+    /// Export only the copies and hints of this node, such as those that a former member withholds
+    #[arg(long, value_name = "ADDR", value_parser = host)]
+    kept_by: Option<Host>,
+    /// Print the result as one JSON object
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    contact: Contact,
+}
+
+/// Merge the keys of an export into a cluster: restore a backup, or move data.
+///
+/// An import merges and can be repeated. It does not undo a later write, or a delete whose
+/// tombstone still exists. All nodes must be up. If the cluster uses secrets, the import needs the
+/// members' secrets file. Other programs can create the file to import, with one line
+/// {"key":"k","values":["v"]} for each key.
+#[derive(clap::Args)]
+#[command(
+    alias = "restore",
+    after_help = "\
+Exit codes: 0 done, 1 a node refuses or does not answer, 64 bad usage or input.
+
+Examples:
+  dynamo import backup.jsonl
+  dynamo export - | dynamo import - --node 127.0.0.1:7405"
+)]
+pub(crate) struct ImportArgs {
+    /// The file; `-` is standard input
+    file: PathBuf,
+    /// Start at this line of the file, and skip the keys on earlier lines
+    #[arg(long, value_name = "LINE", default_value_t = 1)]
+    from_line: u64,
+    /// Print the result as one JSON object
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    contact: Contact,
+}
+
+pub(crate) fn keys(args: KeysArgs) -> Result<ExitCode> {
+    let nodes = args.contact.find_among(&args.contact.nodes)?;
+    let listed = args.contact.bulk(&nodes).and_then(|mut cluster| {
+        let (mut next, mut horizons) = (Some(Key::default()), Horizons::default());
+        while let Some(from) = next {
+            let span = Span { from, values: false, ..Span::of(args.prefix.as_str().into()) };
+            let copies = scan_within(&mut cluster, &span, &mut horizons)?;
+            let found =
+                copies.objects.iter().filter(|(_, it)| it.siblings().any(|it| it.value.is_some()));
+            let lines = found.map(|(key, _)| match args.json {
+                true => format!("{}\n", json!({ "key": Bytes::of(&key.0) })),
+                false => escaped(&key.0) + "\n",
+            });
+            say(lines.collect::<String>())?;
+            next = copies.next;
+        }
+        tell_missed(&cluster);
+        Ok(())
+    });
+    exit(listed, args.json)
+}
+
+pub(crate) fn export(args: ExportArgs) -> Result<ExitCode> {
+    let (is_piped, name) = (args.file == Path::new("-"), args.file.display());
+    ensure!(!(is_piped && (args.resume || args.json)), "--resume and --json need a file");
+    ensure!(
+        is_piped || args.resume || !args.file.exists(),
+        "{name} exists; name a new file, or go on with --resume"
+    );
+    let given = args.kept_by.as_ref().map_or(&args.contact.nodes[..], std::slice::from_ref);
+    let found = args.contact.find_among(given)?;
+    let mut cluster = args.contact.bulk(&found);
+    if args.kept_by.is_some() {
+        cluster = cluster.and_then(|it| it.only_of(found.nodes[0]));
+    }
+    let mut cluster = match cluster {
+        Ok(cluster) => cluster,
+        Err(error) => return fail(&error, args.json),
+    };
+    let mut export = Export::new(&cluster, &args.prefix);
+    let file = (!is_piped).then(|| open(&args.file, &mut export, &mut cluster)).transpose();
+    let file = file.with_context(|| format!("cannot export to {name}"))?;
+    let progress = progress(&args.file)?;
+    let mut work = || {
+        while let Some(lines) = export.step(&mut cluster)? {
+            ensure!(!is_interrupted(), "interrupted");
+            match file.as_ref() {
+                Some(mut file) => file.write_all(lines.as_bytes())?,
+                None => progress.suspend(|| say(lines))?,
+            }
+            progress.set_position(export.keys);
+        }
+        Ok(())
+    };
+    let done = work();
+    progress.finish_and_clear();
+    tell_missed(&cluster);
+    // If the sync fails, tell the user to start again instead of resuming. The page cache may still
+    // show lines that never reached the disk, and `--resume` would take them as written.
+    if let Some(Err(error)) = file.as_ref().map(File::sync_all) {
+        let advice = "delete it, and export to a new file on a working disk";
+        return fail(&anyhow!("{name} may not be on disk: {error}; {advice}"), args.json);
+    }
+    match done {
+        Ok(()) if args.json => {
+            say(format_args!("{}\n", json!({ "keys": export.keys, "without": cluster.missed() })))?
+        }
+        Ok(()) => tell(format_args!("keys exported: {}", export.keys)),
+        Err(error) if is_piped => return exit(Err(error), false),
+        Err(error) => {
+            return fail(
+                &anyhow!("{name} is not whole: {error:#}; go on with --resume"),
+                args.json,
+            );
+        }
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Creates the export file, or reopens that of an interrupted export. An existing file is truncated
+/// after its last complete line, so that the export can append to it.
+fn open(path: &Path, export: &mut Export, cluster: &mut Bulk) -> Result<File> {
+    let file = File::options().read(true).append(true).create(true).mode(0o600).open(path)?;
+    match file.try_lock() {
+        Ok(()) => {}
+        Err(TryLockError::WouldBlock) => bail!("another export writes it"),
+        Err(TryLockError::Error(error)) => tell(format_args!(
+            "warning: cannot lock {}: {error}; run only one export to it at a time",
+            path.display()
+        )),
+    }
+    file.set_len(export.resume(&mut BufReader::new(&file), cluster)?)?;
+    // Sync the folder too, so that the file's name survives a power cut.
+    let synced = File::open(path.with_file_name(".")).and_then(|folder| folder.sync_all());
+    synced.map_err(|error| {
+        anyhow!("its folder cannot be synced: {error}; name a file in another folder")
+    })?;
+    Ok(file)
+}
+
+pub(crate) fn import(args: ImportArgs) -> Result<ExitCode> {
+    let name = args.file.display();
+    let file: Box<dyn BufRead> = match args.file == Path::new("-") {
+        true => Box::new(std::io::stdin().lock()),
+        false => Box::new(BufReader::new(
+            File::open(&args.file).with_context(|| format!("cannot read {name}"))?,
+        )),
+    };
+    let nodes = args.contact.find_among(&args.contact.nodes)?;
+    let (versioning, mut cluster) =
+        match args.contact.bulk(&nodes).and_then(|mut it| Ok((it.versioning()?, it))) {
+            Ok(found) => found,
+            Err(error) => return fail(&error, args.json),
+        };
+    let (mut import, progress) =
+        (Import::new(file, versioning, args.from_line), progress(&args.file)?);
+    loop {
+        let line = args.from_line.max(import.lines + 1);
+        let (objects, has_more) = import.step();
+        let merged =
+            if is_interrupted() { Err(anyhow!("interrupted")) } else { cluster.import(&objects) };
+        if let Err(error) = merged {
+            progress.finish_and_clear();
+            return fail(&anyhow!("{error:#}; go on with --from-line {line}"), args.json);
+        }
+        progress.inc(objects.len() as u64);
+        let keys = progress.position();
+        if !has_more
+            .map_err(|error| anyhow!("{name}, {error:#} (keys imported before it: {keys})"))?
+        {
+            break;
+        }
+    }
+    let keys = progress.position();
+    progress.finish_and_clear();
+    // Treat input without any line to import as an error. Otherwise `export - | import -` would
+    // look successful when the export has failed.
+    ensure!(
+        import.lines >= args.from_line.max(1),
+        "{name} has {} lines: nothing is imported",
+        import.lines
+    );
+    match args.json {
+        true => say(format_args!("{}\n", json!({ "keys": keys })))?,
+        false => tell(format_args!("keys imported: {keys}")),
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Creates a progress bar that counts keys. Also catches Ctrl-C, so that the command stops after
+/// the current page of keys. If `file` is `-`, Ctrl-C still exits immediately, because a pipe could
+/// block.
+fn progress(file: &Path) -> Result<ProgressBar> {
+    if file != Path::new("-") {
+        heed_interruptions()?;
+    }
+    Ok(ProgressBar::new_spinner()
+        .with_style(ProgressStyle::with_template("{human_pos} keys  {elapsed}")?))
+}
+
+fn tell_missed(cluster: &Bulk) {
+    for name in cluster.missed() {
+        tell(format_args!(
+            "read without {name}, which is down or refilling: other nodes have its acknowledged writes"
+        ));
+    }
+}
+
+fn exit(result: Result<()>, json: bool) -> Result<ExitCode> {
+    match result {
+        Err(error) if !is_closed_output(&error) => fail(&error, json),
+        other => other.map(|()| ExitCode::SUCCESS),
+    }
+}

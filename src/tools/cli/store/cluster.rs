@@ -1,0 +1,255 @@
+//! `dynamo cluster`: a cluster on this machine.
+
+use super::tell;
+use crate::settings::SettingFlags;
+use anyhow::{Context, Result, bail};
+use dynamo_protocol::ring::Replication;
+use dynamo_protocol::settings::Settings;
+use dynamo_udp::internal::start_restored;
+use dynamo_udp::local::{Event, LocalCluster, Plan, Roll, START_TIMEOUT};
+use dynamo_udp::wire::caller::{Caller, PING_TIMEOUT};
+use dynamo_udp::wire::status::Digests;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::process::{ExitCode, ExitStatus};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
+use std::time::{Duration, Instant};
+
+/// Interval between checks whether all nodes answer.
+const LOOK_EVERY: Duration = Duration::from_millis(50);
+
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Launch a cluster over UDP on this machine, one process per node.
+///
+/// Ctrl-C stops it. With --data, the next start continues the same cluster, with the same nodes,
+/// quorums and versioning scheme. Nodes that joined later are not restarted: start them with
+/// `dynamo node`. Without --data the data is removed on exit, unless a second Ctrl-C forces the exit.
+#[derive(clap::Args)]
+#[command(after_help = "\
+Exit codes: 0 stopped by Ctrl-C, 1 the nodes do not start or all have exited, 64 bad usage or input.
+
+Examples:
+  dynamo cluster
+  dynamo cluster --nodes 3 --r 1 --w 3 --data /tmp/three --port 7500")]
+pub(crate) struct ClusterArgs {
+    /// Number of nodes [default: 5]
+    #[arg(long)]
+    nodes: Option<u16>,
+    #[command(flatten)]
+    settings: SettingFlags,
+    /// Folder for the data of all nodes. If you put it back from a copy, add --restored
+    /// [default: a new one that is removed at the end]
+    #[arg(long, value_name = "DIR")]
+    data: Option<PathBuf>,
+    /// Tell all nodes that --data was put back from a copy. Pass it at the first start after that.
+    /// Otherwise new writes reuse the ids of lost ones, and a later import can drop them
+    #[arg(long, requires = "data")]
+    restored: bool,
+    /// Record a journal of each node in this folder. `dynamo audit` checks the journals against the
+    /// protocol core
+    #[arg(long, value_name = "DIR")]
+    journal: Option<PathBuf>,
+    /// Port of the first node. The other nodes use the following ports [default: 7400]
+    #[arg(long)]
+    port: Option<u16>,
+}
+
+pub(crate) fn run(args: ClusterArgs) -> Result<ExitCode> {
+    let temporary = match &args.data {
+        Some(_) => None,
+        None => Some(tempfile::tempdir().context("cannot make a folder for the data")?),
+    };
+    let folder = temporary.as_ref().map_or(args.data.as_deref(), |folder| Some(folder.path()));
+    let folder = folder.context("no data folder")?;
+    if args.restored && !folder.join("n0.toml").exists() {
+        bail!("{} holds no cluster; name the restored folder with --data", folder.display());
+    }
+    let plan = args.plan(Plan::read(folder)?, folder)?;
+    let (events, inbox) = mpsc::channel();
+    let stop = events.clone();
+    let on_stop = move || drop(stop.send(Event::Stop));
+    crate::signals::on_stop(on_stop)?;
+    let binary = std::env::current_exe().context("cannot find my own binary")?;
+    let start = if args.restored { start_restored } else { LocalCluster::start };
+    let mut cluster = start(&binary, &plan, folder, &events)?;
+    if let Some(ended) = await_start(&mut cluster, &inbox)? {
+        await_end(&mut cluster, &inbox);
+        return Ok(ended);
+    }
+    LocalCluster::born(&plan, folder)?;
+    welcome(&mut cluster, &plan, folder, temporary.is_some())?;
+    Ok(serve(&mut cluster, &inbox, folder))
+}
+
+impl ClusterArgs {
+    /// Returns the configuration of the cluster to start. The flags override `living`, which is the
+    /// configuration that an earlier run saved in `folder`, if there is one.
+    fn plan(&self, living: Option<Plan>, folder: &Path) -> Result<Plan> {
+        let mut plan = living.clone().unwrap_or_default();
+        plan.nodes = self.nodes.unwrap_or(plan.nodes);
+        plan.port = self.port.unwrap_or(plan.port);
+        plan.addresses()?;
+        if let Some(journal) = &self.journal {
+            plan.journal = Some(std::path::absolute(journal)?);
+        }
+        plan.cluster = match living {
+            Some(_) => self.settings.over(plan.cluster, None)?,
+            None => {
+                let nodes = u8::try_from(plan.nodes).unwrap_or(u8::MAX);
+                self.settings.new_cluster(plan.cluster.n.min(nodes), Some(plan.nodes.into()))?
+            }
+        };
+        match living {
+            // A restarted cluster may use different ports. It must keep its nodes, ring, quorum
+            // settings and versioning scheme.
+            Some(living) if !continues(&living, &plan) => bail!(
+                "{} holds a cluster of {} nodes, founded with N={}, R={}, W={}, {} quorums and {} versions, \
+                 which its files keep, like its ring; leave --nodes, --n, --r, --w, --quorum, \
+                 --versioning, --strategy, --partitions and --tokens out, or choose another --data \
+                 (`dynamo admin` changes the members, N, R and W of a running cluster)",
+                folder.display(),
+                living.nodes,
+                living.cluster.n,
+                living.cluster.r,
+                living.cluster.w,
+                living.cluster.quorum,
+                living.cluster.versioning.name()
+            ),
+            _ => Ok(plan),
+        }
+    }
+}
+
+fn continues(living: &Plan, plan: &Plan) -> bool {
+    let fixed = |plan: &Plan| {
+        let Settings { n, r, w, quorum, versioning, strategy, .. } = plan.cluster;
+        (plan.nodes, n, r, w, quorum, versioning, strategy)
+    };
+    fixed(living) == fixed(plan)
+}
+
+/// Waits until all nodes answer. Returns an exit code if the cluster cannot start or was
+/// interrupted.
+fn await_start(cluster: &mut LocalCluster, inbox: &Receiver<Event>) -> Result<Option<ExitCode>> {
+    let deadline = Instant::now() + START_TIMEOUT;
+    let mut failed = None;
+    loop {
+        match inbox.recv_timeout(LOOK_EVERY) {
+            Ok(Event::Line(name, line)) => tell(format_args!("{name} | {line}")),
+            Ok(Event::Ended(name, status)) => {
+                tell(format_args!("error: {name} did not start ({})", how(status)));
+                cluster.ended();
+                failed = Some(ExitCode::FAILURE);
+            }
+            Ok(Event::Stop) => failed = Some(ExitCode::SUCCESS),
+            Err(_) if failed.is_some() => break,
+            Err(_) if cluster.is_ready()? => return Ok(None),
+            Err(_) if Instant::now() > deadline => {
+                tell("error: the nodes do not answer; their output above says why");
+                failed = Some(ExitCode::FAILURE);
+            }
+            Err(_) => {}
+        }
+    }
+    Ok(failed)
+}
+
+/// Prints the running nodes and some example commands. Also stops any node that is no longer a
+/// member of the cluster.
+fn welcome(cluster: &mut LocalCluster, plan: &Plan, folder: &Path, temporary: bool) -> Result<()> {
+    let Roll { members, removed, absent } = cluster.roll()?;
+    cluster.dismiss(&removed);
+    let names = |all: &[SocketAddr]| all.iter().map(ToString::to_string).collect::<Vec<_>>();
+    let addresses = names(&members);
+    let mut others = String::new();
+    if !removed.is_empty() {
+        let removed = names(&removed).join(" ");
+        others = format!("stopped, because they are no longer members: {removed}\n");
+    }
+    for (name, address) in absent {
+        others += &format!(
+            "{name} at {address} is a member too, and does not run; start it with its own file: \
+             dynamo node --config {name}.toml\n"
+        );
+    }
+    let fate = if temporary { ", removed at the end" } else { "" };
+    let status =
+        Caller::towards(members[0])?.examine(members[0], Digests::Nothing, PING_TIMEOUT)?;
+    let changed = status.and_then(|status| status.members?.membership.current().replication());
+    let now = changed.unwrap_or(Replication::of(&plan.cluster));
+    let nodes = members.len().max(now.n.into());
+    let promises = super::promises(&plan.cluster, now, nodes, &folder.join("n0.toml"));
+    let text = format!(
+        "{count} nodes are up: {all}\n{others}\
+         data in {folder}{fate}\n\
+         {promises}\n\
+         in another terminal:\n  \
+           dynamo put cart apples --node {first}\n  \
+           dynamo get cart --node {first}\n  \
+           dynamo status --node {commas}\n\
+         to crash a node: `kill -9` its process ({processes})\n\
+         to stop the cluster: Ctrl-C, or `kill {process}` if it runs in the background\n",
+        count = addresses.len(),
+        all = addresses.join(" "),
+        commas = addresses.join(","),
+        folder = folder.display(),
+        first = addresses[0],
+        processes = Vec::from_iter(
+            dynamo_udp::internal::processes(cluster).map(|(node, id)| format!("n{node} {id}"))
+        )
+        .join(", "),
+        process = std::process::id(),
+    );
+    // Ignore a write error: the cluster must keep running if standard output is closed.
+    let _ = super::say(crate::terminal::fitted(&text));
+    Ok(())
+}
+
+/// Prints the nodes' output until Ctrl-C, or until all nodes have exited.
+fn serve(cluster: &mut LocalCluster, inbox: &Receiver<Event>, folder: &Path) -> ExitCode {
+    for event in inbox {
+        match event {
+            Event::Line(name, line) => tell(format_args!("{name} | {line}")),
+            Event::Stop => break,
+            Event::Ended(name, status) => {
+                if !cluster.is_dismissed(&name) {
+                    let file = folder.join(format!("{name}.toml"));
+                    tell(format_args!("{name} has exited ({}); to start it again:", how(status)));
+                    tell(format_args!("  dynamo node --config {}", file.display()));
+                }
+                if cluster.ended() == 0 {
+                    tell("error: no node is left");
+                    return ExitCode::FAILURE;
+                }
+            }
+        }
+    }
+    await_end(cluster, inbox);
+    ExitCode::SUCCESS
+}
+
+fn await_end(cluster: &mut LocalCluster, inbox: &Receiver<Event>) {
+    cluster.stop();
+    let deadline = Instant::now() + STOP_TIMEOUT;
+    while cluster.running > 0 {
+        match inbox.recv_timeout(deadline.saturating_duration_since(Instant::now())) {
+            Ok(Event::Line(name, line)) => tell(format_args!("{name} | {line}")),
+            Ok(Event::Ended(..)) => drop(cluster.ended()),
+            Ok(Event::Stop) => {}
+            Err(RecvTimeoutError::Timeout | RecvTimeoutError::Disconnected) => {
+                tell(format_args!("error: {} nodes do not exit", cluster.running));
+                return;
+            }
+        }
+    }
+}
+
+fn how(status: ExitStatus) -> String {
+    use std::os::unix::process::ExitStatusExt;
+    match (status.code(), status.signal()) {
+        (Some(code), _) => format!("exit code {code}"),
+        (None, Some(signal)) => format!("signal {signal}"),
+        (None, None) => status.to_string(),
+    }
+}

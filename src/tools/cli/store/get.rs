@@ -1,0 +1,224 @@
+//! `dynamo get`: read a key.
+
+use super::connect::ConnectArgs;
+use super::levels::ReadLevel;
+use super::{fail, replicas, say, say_bytes, tell, visible, write};
+use crate::contexts::Origin;
+use crate::hex;
+use anyhow::{Context, Result, ensure};
+use dynamo_protocol::ids::Key;
+use dynamo_protocol::versions::Written;
+use dynamo_protocol::words::shortened;
+use dynamo_udp::client::Read;
+use serde_json::{Value, json};
+use std::fs;
+use std::io::IsTerminal;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+/// The exit code when a key has several siblings and standard output is a file or a pipe. No value
+/// is written in that case.
+const CONFLICT: u8 = 2;
+
+/// Read a key.
+///
+/// If standard output is a file or a pipe, the value is written byte for byte. A terminal shows one
+/// line per sibling, with control characters escaped.
+///
+/// Several siblings are a conflict: writers did not know of each other's values. On a terminal, or
+/// with --into or --json, the command outputs all siblings, and the next put replaces them all.
+/// Otherwise, with a file or a pipe, a conflict outputs nothing, and the next put replaces nothing.
+///
+/// The read's context is saved for the calling shell or script until its next put of the key. Other
+/// terminals and scripts do not use that context. Use --context FILE if the get and the put do not
+/// run in the same shell or script. Commands that run concurrently each need their own file.
+#[derive(clap::Args)]
+#[command(after_help = "\
+Exit codes: 0 found, 1 no value or no quorum, 2 a file or a pipe got nothing because of siblings, 64 bad \
+usage or input.
+
+Examples:
+  dynamo get cart
+  dynamo get photo > cat.jpg
+  dynamo get cart --r all --json --node 127.0.0.1:7402")]
+pub(crate) struct GetArgs {
+    /// The key
+    key: String,
+    /// Write each sibling to a file (1, 2, ...) in this new or empty folder, and print the files'
+    /// names
+    #[arg(long, value_name = "FOLDER", conflicts_with = "json")]
+    into: Option<PathBuf>,
+    #[command(flatten)]
+    level: ReadLevel,
+    #[command(flatten)]
+    connect: ConnectArgs,
+}
+
+pub(crate) fn run(args: GetArgs) -> Result<ExitCode> {
+    if let Some(folder) = &args.into {
+        make_empty(folder)?;
+    }
+    let key = Key::from(args.key.as_str());
+    let contexts = args.connect.contexts(&args.key);
+    contexts.forget();
+    let nodes = args.connect.find()?;
+    let mut client = args.connect.client(&nodes)?;
+    client.set_read_level(&args.level);
+    let read = match args.connect.get(&mut client, &key) {
+        Ok(read) => read,
+        Err(error) => return fail(&error, args.connect.json),
+    };
+    let is_readable = args.connect.json || args.into.is_some() || std::io::stdout().is_terminal();
+    if let Read::Found { siblings, .. } = &read
+        && siblings.len() > 1
+        && !is_readable
+    {
+        refuse(siblings);
+        return Ok(CONFLICT.into());
+    }
+    // Save the context before printing the value: a program that reads the value from a pipe may
+    // run `dynamo put` immediately.
+    if let Read::Found { context, .. } | Read::NotFound { context, .. } = &read {
+        let origin = contexts.are_kept().then(|| args.connect.origin(&nodes, Origin::is_known));
+        match contexts.store_with(context, origin.unwrap_or_default()) {
+            Err(error) if contexts.are_of_callers() => {
+                tell(format_args!("{error:#}. The next put is blind"));
+            }
+            stored => stored?,
+        }
+    }
+    let printed = match &args.into {
+        _ if args.connect.json => say(format_args!("{}\n", as_json(&read))),
+        into => print(&read, into.as_deref(), args.connect.verbose),
+    };
+    if printed.is_err() {
+        contexts.forget();
+    }
+    printed?;
+    let found = matches!(read, Read::Found { .. });
+    Ok(if found { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// Creates the folder for `--into`. Fails if the folder already contains files, because those would
+/// be mistaken for siblings.
+fn make_empty(folder: &Path) -> Result<()> {
+    let name = || format!("cannot use the folder {}", folder.display());
+    fs::create_dir_all(folder).with_context(name)?;
+    let is_empty = fs::read_dir(folder).with_context(name)?.next().is_none();
+    ensure!(is_empty, "{} is not empty; name a new folder", folder.display());
+    Ok(())
+}
+
+/// Prints an error that explains why several siblings cannot be written to a file or pipe. The
+/// caller saves no context in this case. Otherwise a script that ignores the error could replace
+/// siblings that it has never seen.
+fn refuse(siblings: &[Written]) {
+    tell(format_args!(
+        "error: {} siblings, and a file or pipe takes one value; get them with --into FOLDER or --json",
+        siblings.len()
+    ));
+    for written in siblings {
+        tell(format_args!("  {}", shortened(&line(written), 60)));
+    }
+    tell(
+        "Blind or concurrent writes leave siblings. To keep one value: dynamo put KEY VALUE --replace",
+    );
+}
+
+fn print(read: &Read, into: Option<&Path>, verbose: bool) -> Result<()> {
+    match read {
+        Read::Found { siblings, .. } => {
+            match (into, siblings.as_slice()) {
+                (Some(folder), siblings) => write_files(folder, siblings)?,
+                (None, [Written { value: Some(value), .. }])
+                    if !std::io::stdout().is_terminal() =>
+                {
+                    say_bytes(&value.0)?;
+                }
+                (None, siblings) => {
+                    let lines = siblings.iter().map(|written| line(written) + "\n");
+                    say(lines.collect::<String>())?;
+                }
+            }
+            if siblings.len() > 1 {
+                tell(format_args!("{} siblings; the next put replaces them all", siblings.len()));
+            }
+        }
+        Read::NotFound { .. } if read.is_in_doubt() => {
+            tell("not found, but no owner of the key answered, so it may have a value");
+        }
+        Read::NotFound { deletes, .. } if deletes.is_empty() => tell("not found"),
+        Read::NotFound { .. } => tell("not found: deleted"),
+        Read::QuorumUnavailable { got, need } => {
+            tell(format_args!("quorum unavailable: {got} of {need} replicas answered"));
+        }
+        Read::TimedOut => {
+            tell("timed out: no node answered; is the cluster running, and with the same secrets?")
+        }
+    }
+    if let Read::Found { replicas, .. } | Read::NotFound { replicas, .. } = read
+        && let Some(text) = replicas::worth_telling(replicas, verbose)
+    {
+        tell(format_args!("answered by {text}"));
+    }
+    Ok(())
+}
+
+fn write_files(folder: &Path, siblings: &[Written]) -> Result<()> {
+    let values = siblings.iter().filter_map(|written| written.value.as_ref());
+    for (value, number) in values.zip(1..) {
+        let file = folder.join(format!("{number}"));
+        write(&file, &value.0)?;
+        say(format_args!("{}\n", file.display()))?;
+    }
+    if siblings.iter().any(|written| written.value.is_none()) {
+        tell("one of the siblings is a delete");
+    }
+    Ok(())
+}
+
+fn line(written: &Written) -> String {
+    written.value.as_ref().map_or_else(|| "(deleted)".into(), |value| escaped(&value.0))
+}
+
+/// Formats a key or value as one line. Control characters and invalid UTF-8 are escaped.
+pub(super) fn escaped(bytes: &[u8]) -> String {
+    match std::str::from_utf8(bytes) {
+        Ok(text) if !text.contains('\\') && visible(text) == text => text.into(),
+        _ => bytes.escape_ascii().to_string(),
+    }
+}
+
+fn as_json(read: &Read) -> Value {
+    match read {
+        Read::Found { siblings, replicas, .. } => json!({
+            "result": "found",
+            "siblings": siblings.iter().map(sibling).collect::<Vec<_>>(),
+            "replicas": replicas::as_json(replicas),
+        }),
+        Read::NotFound { deletes, replicas, .. } => {
+            let mut missing = json!({
+                "result": "not-found",
+                "deleted": !deletes.is_empty(),
+                "replicas": replicas::as_json(replicas),
+            });
+            if read.is_in_doubt() {
+                missing["in-doubt"] = true.into();
+            }
+            missing
+        }
+        Read::QuorumUnavailable { got, need } => {
+            json!({ "result": "quorum-unavailable", "got": got, "need": need })
+        }
+        Read::TimedOut => json!({ "result": "timed-out" }),
+    }
+}
+
+fn sibling(written: &Written) -> Value {
+    let by = written.by.to_string();
+    match written.value.as_ref().map(|value| (std::str::from_utf8(&value.0), &value.0)) {
+        None => json!({ "by": by, "deleted": true }),
+        Some((Ok(text), _)) => json!({ "by": by, "value": text }),
+        Some((Err(_), bytes)) => json!({ "by": by, "hex": hex(bytes) }),
+    }
+}

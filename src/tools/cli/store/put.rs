@@ -1,0 +1,274 @@
+//! `dynamo put` and `dynamo delete`: write a key.
+
+use super::connect::{ConnectArgs, Found};
+use super::levels::WriteLevel;
+use super::{replicas, say, tell};
+use crate::contexts::Loaded;
+use anyhow::{Context, Result, bail};
+use dynamo_protocol::ids::{Key, Value};
+use dynamo_protocol::limits::MAX_VALUE_BYTES;
+use dynamo_protocol::message::{Refusal, Replicas};
+use dynamo_protocol::versions;
+use dynamo_udp::client::{self, Client, PutError};
+use serde_json::json;
+use std::ffi::OsString;
+use std::fs::File;
+use std::io::Read;
+use std::os::unix::ffi::OsStrExt;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+/// Write a key.
+///
+/// The value is stored byte for byte. A put replaces the values that were read before it, and no
+/// others. That read is done by --replace, or by an earlier `dynamo get` in this shell or script. A
+/// concurrent write stays as a sibling. Without a read the put is blind: it replaces nothing, and
+/// its value becomes a sibling of the current ones. With `vector-clock` or `last-writer-wins`, any
+/// put can replace a value that was not read.
+#[derive(clap::Args)]
+#[command(after_help = "\
+Exit codes: 0 stored, 1 refused, or the outcome is unknown, 64 bad usage or input.
+
+Examples:
+  dynamo put cart apples --replace --w all
+  date | dynamo put now -
+  dynamo put temperature -- -5")]
+pub(crate) struct PutArgs {
+    /// The key
+    key: String,
+    /// The value; `-` reads it from standard input
+    #[arg(required_unless_present = "file", conflicts_with = "file")]
+    value: Option<OsString>,
+    /// Read the value from a file; `-` is standard input
+    #[arg(long, value_name = "FILE")]
+    file: Option<PathBuf>,
+    /// Read the key first, and replace all values that the read returns
+    #[arg(long, conflicts_with_all = ["context", "no_context"])]
+    replace: bool,
+    #[command(flatten)]
+    level: WriteLevel,
+    #[command(flatten)]
+    connect: ConnectArgs,
+}
+
+/// Delete a key.
+///
+/// A delete removes the values that were read before it, and no others. That read is done by
+/// --replace, or by an earlier `dynamo get` in this shell or script. Without a read the delete is
+/// blind: it removes nothing, prints a warning, and exits with 0. With `vector-clock` or
+/// `last-writer-wins`, any delete can remove a value that was not read.
+#[derive(clap::Args)]
+#[command(after_help = "\
+Exit codes: 0 stored, 1 refused, or the outcome is unknown, 64 bad usage or input.
+
+Examples:
+  dynamo delete cart --replace
+  dynamo get cart; dynamo delete cart")]
+pub(crate) struct DeleteArgs {
+    /// The key
+    key: String,
+    /// Read the key first, and delete all values that the read returns
+    #[arg(long, conflicts_with_all = ["context", "no_context"])]
+    replace: bool,
+    #[command(flatten)]
+    level: WriteLevel,
+    #[command(flatten)]
+    connect: ConnectArgs,
+}
+
+pub(crate) fn run(args: PutArgs) -> Result<ExitCode> {
+    let value = value(&args)?;
+    write(&args.connect, &args.level, &args.key, Some(value), args.replace)
+}
+
+pub(crate) fn delete(args: DeleteArgs) -> Result<ExitCode> {
+    write(&args.connect, &args.level, &args.key, None, args.replace)
+}
+
+/// Writes `value`, or deletes the key if `value` is `None`. With `replace`, reads the key first and
+/// replaces the values found. Otherwise it replaces the values that this shell or script last read.
+fn write(
+    connect: &ConnectArgs,
+    level: &WriteLevel,
+    key: &str,
+    value: Option<Value>,
+    replace: bool,
+) -> Result<ExitCode> {
+    let contexts = connect.contexts(key);
+    let loaded = if replace { None } else { contexts.load()? };
+    let nodes = connect.find()?;
+    let is_foreign =
+        loaded.as_ref().is_some_and(|it| is_of_another_cluster(connect, &nodes, it, key));
+    let loaded = loaded.filter(|_| !is_foreign);
+    let (mut client, name) = (connect.client(&nodes)?, Key::from(key));
+    client.set_write_level(level);
+    client.set_read_level(level.of_replace());
+    let context = if replace {
+        read_context(connect, &mut client, &name)
+            .map(|(context, _)| Some(context))
+            .context("--replace cannot read the key")
+    } else if is_foreign {
+        check_blind_write(connect, &mut client, &name).map(|()| None)
+    } else {
+        Ok(loaded.as_ref().map(|loaded| loaded.context.clone()))
+    };
+    let context = match context {
+        Ok(context) => context,
+        Err(why) => return not_applied(connect, &format!("{why:#}")),
+    };
+    let (blind, is_delete) = (context.is_none(), value.is_none());
+    let written = match value {
+        Some(value) => client.put(&name, value, context),
+        None => client.delete(&name, context),
+    };
+    if let Err(PutError::Refused(Refusal::UNCONFIRMED)) = written
+        && let Some(why) = connect.why_busy(client.node())
+    {
+        return not_applied(connect, &why);
+    }
+    match (&written, &loaded) {
+        (Ok(_), Some(used)) => contexts.clear(used),
+        // After `--replace`, delete any context that an earlier get saved, because the values that
+        // this get read are now replaced. Otherwise the next put would use that outdated context,
+        // and would replace nothing without a warning.
+        (Ok(_), None) if replace => contexts.forget(),
+        _ => {}
+    }
+    if connect.json {
+        say(format_args!("{}\n", as_json(&written, blind)))?;
+    } else {
+        let has_dots = || connect.layout_at(client.node())?.has_dots();
+        match &written {
+            Ok(replicas) => {
+                let at = replicas::worth_telling(replicas, connect.verbose);
+                let stored = at.map_or("stored".into(), |at| format!("stored at {at}"));
+                tell(if blind { blind_text(&stored, has_dots(), is_delete) } else { stored });
+            }
+            Err(error) => tell(error),
+        }
+    }
+    if written.is_ok()
+        && let Some(warning) = level.warning(&name, || connect.layout_at(client.node()))
+    {
+        tell(warning);
+    }
+    Ok(if written.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+fn not_applied(connect: &ConnectArgs, why: &str) -> Result<ExitCode> {
+    let why = format!("not applied: {why}");
+    match connect.json {
+        true => say(format_args!("{}\n", json!({ "result": "not-applied", "why": why })))?,
+        false => tell(why),
+    }
+    Ok(ExitCode::FAILURE)
+}
+
+/// Whether the nodes' answers show that a saved context comes from a different cluster. If so,
+/// prints a warning. If no node answers, the put will fail and report that.
+fn is_of_another_cluster(connect: &ConnectArgs, nodes: &Found, loaded: &Loaded, key: &str) -> bool {
+    let read = loaded.origin();
+    let is_other =
+        read.is_known() && read.is_other(&connect.origin(nodes, |here| read.is_same(here)));
+    if is_other {
+        eprintln!(
+            "what was read of {key:?} is of another cluster at these addresses, and is not used"
+        );
+    }
+    is_other
+}
+
+/// Fails if a blind write, which is one without a context, could replace a value that the user has
+/// not read. Only dotted version vectors always keep such a value as a sibling (see
+/// `dynamo museum A1`).
+fn check_blind_write(connect: &ConnectArgs, client: &mut Client, key: &Key) -> Result<()> {
+    let (context, has_value) = read_context(connect, client, key).context("cannot read the key")?;
+    if has_value && !matches!(context, versions::Context::Dotted(_)) {
+        bail!(
+            "the key has a value that you have not read, and with this cluster's versioning a \
+             blind write can replace it; get the key first, or use --replace"
+        );
+    }
+    Ok(())
+}
+
+/// Reads the key. Returns a context with which a put replaces all current siblings, and whether the
+/// key has a value.
+fn read_context(
+    connect: &ConnectArgs,
+    client: &mut Client,
+    key: &Key,
+) -> Result<(versions::Context, bool)> {
+    match connect.get(client, key)? {
+        client::Read::Found { context, .. } => Ok((context, true)),
+        client::Read::NotFound { context, .. } => Ok((context, false)),
+        client::Read::QuorumUnavailable { got, need } => {
+            bail!("only {got} of {need} replicas answered")
+        }
+        client::Read::TimedOut => {
+            bail!("no node answered; is the cluster running, and with the same secrets?")
+        }
+    }
+}
+
+/// Returns the message for a successful blind write or delete (one without a context). Its effect
+/// depends on `has_dots`: whether the cluster uses dotted version vectors, or `None` if the node
+/// did not report that.
+fn blind_text(stored: &str, has_dots: Option<bool>, is_delete: bool) -> String {
+    let verb = if is_delete { "deletes" } else { "replaces" };
+    match has_dots {
+        Some(true) if is_delete => format!(
+            "warning: NOTHING WAS DELETED. A delete removes only values that were read before it.\n\
+             To delete the key, run the command again with --replace.\n\
+             {stored}, blind: the tombstone is a sibling of the current values"
+        ),
+        Some(true) => {
+            format!("{stored}, blind: it replaces nothing (to overwrite, add --replace)")
+        }
+        Some(false) => format!(
+            "{stored}, blind: with this cluster's versioning, it {verb} values that you have not \
+             read if they count as older (for all values, add --replace)"
+        ),
+        None => format!(
+            "{stored}, blind: with dotted versions it {verb} nothing, but with another versioning it \
+             may (to be sure, add --replace)"
+        ),
+    }
+}
+
+fn as_json(written: &Result<Replicas, PutError>, blind: bool) -> serde_json::Value {
+    match written {
+        Ok(replicas) => {
+            let replicas = replicas::as_json(replicas);
+            json!({ "result": "stored", "blind": blind, "replicas": replicas })
+        }
+        Err(error @ PutError::MaybeApplied(_)) => {
+            json!({ "result": "maybe-applied", "why": error.to_string() })
+        }
+        Err(error) => json!({ "result": "not-applied", "why": error.to_string() }),
+    }
+}
+
+fn value(args: &PutArgs) -> Result<Value> {
+    let source = args.file.as_ref().map(|file| file.as_os_str()).or(args.value.as_deref());
+    let bytes = match (&args.file, source.unwrap_or_default().as_bytes()) {
+        (_, b"-") => read(std::io::stdin().lock()).context("cannot read standard input")?,
+        (Some(file), _) => {
+            let name = || format!("cannot read {}", file.display());
+            read(File::open(file).with_context(name)?).with_context(name)?
+        }
+        (None, value) => value.into(),
+    };
+    if bytes.len() > MAX_VALUE_BYTES {
+        bail!("the value is longer than {MAX_VALUE_BYTES} bytes; split it");
+    }
+    Ok(Value(bytes))
+}
+
+/// Reads up to `MAX_VALUE_BYTES + 1` bytes. The extra byte lets the caller detect a value that is
+/// too long.
+fn read(from: impl Read) -> std::io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    from.take(MAX_VALUE_BYTES as u64 + 1).read_to_end(&mut bytes)?;
+    Ok(bytes)
+}

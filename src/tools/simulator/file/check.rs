@@ -1,0 +1,165 @@
+//! Validates a simulation's setup file, and converts it to a configuration of the protocol core.
+
+use crate::file::judgement::{Judgement, judgement};
+use crate::file::setup::{Choice, Event, Mix, Property, Setup};
+use crate::file::setup::{MAX_CLIENTS, MAX_KEYS, MAX_MS, MAX_NODES, MAX_SKEW_MS};
+use anyhow::{Result, bail, ensure};
+use dynamo_protocol::config::Config;
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::limits::MAX_VALUE_BYTES;
+use dynamo_protocol::ring::Member;
+use dynamo_protocol::versions::Versioning;
+use dynamo_server::cluster::ClusterTable;
+use std::fmt::Display;
+
+impl Setup {
+    /// Returns the default setup of a simulation. It has five nodes with N=3 and R=W=2, and all
+    /// faults that such a cluster must survive.
+    #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
+    pub fn usual() -> Setup {
+        let text = include_str!("faults.toml");
+        toml::from_str(text).expect("a test reads it")
+    }
+
+    /// Validates the setup. The distributions of delays are validated later, when a run begins.
+    pub fn check(&self) -> Result<()> {
+        let (load, network) = (&self.load, &self.network);
+        within("nodes", self.nodes, 1, MAX_NODES)?;
+        within("load.clients", load.clients, 1, MAX_CLIENTS)?;
+        within("load.keys", load.keys, 1, MAX_KEYS)?;
+        within("load.duration-ms", load.duration_ms, 1, MAX_MS)?;
+        within("load.timeout-ms", load.timeout_ms, 1, MAX_MS)?;
+        within("load.value-bytes", load.value_bytes, 0, MAX_VALUE_BYTES as u32)?;
+        within("settle-ms", self.settle_ms, 0, MAX_MS)?;
+        within("machines.flush-ms", self.machines.flush_ms, 1, MAX_MS)?;
+        within("machines.clock-skew-ms", self.machines.clock_skew_ms, 0, MAX_SKEW_MS)?;
+        within("network.loss", network.loss, 0.0, 1.0)?;
+        within("network.duplicate", network.duplicate, 0.0, 1.0)?;
+        network.mbit.map_or(Ok(()), |mbit| within("network.mbit", mbit, 0.1, 1e6))?;
+        for link in &network.links {
+            within("a link's loss", link.loss, 0.0, 1.0)?;
+            if let Some(node) = link.from.iter().chain(&link.to).find(|node| **node >= self.nodes) {
+                bail!("a link names node {node}; the last one is {}", self.nodes - 1);
+            }
+        }
+        if let Some(rate) = load.rate {
+            ensure!(rate > 0.0 && rate <= 1e6, "load.rate is {rate}; use up to 1000000 a second");
+        }
+        let mix = load.mix.weights();
+        let is_weight = |weight: &f64| weight.is_finite() && *weight >= 0.0;
+        let is_mix = mix.iter().all(is_weight) && mix.iter().sum::<f64>() > 0.0;
+        ensure!(is_mix, "load.mix has no valid weights; use 0 or more, and at least one above 0");
+        load.probes_ms.iter().try_for_each(|ms| within("load.probes-ms", *ms, 0.0, 1e9))?;
+        for (name, ms) in self.timers.named() {
+            within(&format!("timers.{name}"), ms, 1, MAX_MS)?;
+        }
+        for property in self.holds.iter().chain(&self.may_fail) {
+            ensure!(*property != Property::Refines, "a setup cannot name `refines`; use --refine");
+            let is_judged = judgement(*property) != Judgement::Unjudged;
+            ensure!(is_judged, "`{property}` cannot be simulated; ask `dynamo check`");
+        }
+        match load.choice {
+            Choice::Uniform => {}
+            Choice::Hotspot { keys, share } => {
+                within("a hotspot's share", share, 0.0, 1.0)?;
+                within("a hotspot's keys", keys, 1, load.keys)?;
+            }
+            Choice::Zipf(s) => within("the exponent of zipf", s, 0.0, 10.0)?,
+        }
+        self.check_faults()?;
+        self.config().map(drop)
+    }
+
+    fn check_faults(&self) -> Result<()> {
+        let faults = &self.faults;
+        for (every_ms, _) in faults.repeated().into_iter().flatten() {
+            within("every-ms of a fault", every_ms, 0.1, 1e9)?;
+            let times = self.load.duration_ms as f64 / every_ms;
+            ensure!(times <= 1e6, "a fault would happen {times:.0} times; use a longer every-ms");
+        }
+        within("one-way", faults.partitions.as_ref().map_or(0.0, |f| f.one_way), 0.0, 1.0)?;
+        within("erase", faults.crashes.as_ref().map_or(0.0, |f| f.erase), 0.0, 1.0)?;
+        let slow = faults.events.iter().filter_map(|event| event.slow).map(|(_, ms)| ms);
+        for ms in slow.chain(faults.slowness.as_ref().map(|f| f.extra_ms)) {
+            within("the extra time of a slow node", ms, 0.0, 10_000.0)?;
+        }
+        for event in &faults.events {
+            let at_ms = event.at_ms;
+            within("at-ms of an event", at_ms, 0.0, MAX_MS as f64)?;
+            within("for-ms of an event", event.for_ms, 0.0, MAX_MS as f64)?;
+            let Some(named) = event.nodes() else {
+                bail!(
+                    "the event at {at_ms} ms must have exactly one of crash, erase, mute, deafen, \
+                     split, clog and slow"
+                );
+            };
+            if let Some(node) = named.iter().find(|node| **node >= self.nodes) {
+                let last = self.nodes - 1;
+                bail!("the event at {at_ms} ms names node {node}; the last one is {last}");
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether a violation of this property fails the simulation.
+    pub fn must_hold(&self, property: Property) -> bool {
+        // `unique-dots` applies only to dotted version vectors. The other versioning schemes have
+        // no dots (write ids).
+        let is_judged =
+            property != Property::UniqueDots || self.cluster.versioning == Versioning::Dotted;
+        let is_demanded = judgement(property) == Judgement::Demanded;
+        let is_expected = is_demanded && !self.may_fail.contains(&property);
+        is_judged && is_expected || self.holds.contains(&property)
+    }
+
+    /// Builds the protocol core's configuration from this setup.
+    pub fn config(&self) -> Result<Config> {
+        self.cluster.config(self.members()).map_err(|error| anyhow::anyhow!("[cluster]: {error}"))
+    }
+
+    pub(crate) fn members(&self) -> Vec<Member> {
+        (0..self.nodes.min(MAX_NODES)).map(|id| self.member(id)).collect()
+    }
+
+    pub(crate) fn member(&self, id: u32) -> Member {
+        let ClusterTable { weights, zones, .. } = &self.cluster;
+        Member {
+            id: NodeId(id.into()),
+            name: format!("n{id}"),
+            weight: weights.get(id as usize).copied().unwrap_or(1),
+            zone: zones.get(id as usize).cloned(),
+            address: String::new(),
+        }
+    }
+}
+
+impl Event {
+    /// Returns the nodes that this event's fault affects. Returns `None` unless the event specifies
+    /// exactly one fault.
+    fn nodes(&self) -> Option<Vec<u32>> {
+        let one = |node: &Option<u32>| node.map(|node| vec![node]);
+        let named = [
+            one(&self.crash),
+            one(&self.erase),
+            self.mute.clone(),
+            self.deafen.clone(),
+            self.split.clone(),
+            self.clog.map(|(from, to)| vec![from, to]),
+            self.slow.map(|(node, _)| vec![node]),
+        ];
+        let mut named = named.into_iter().flatten();
+        named.next().filter(|_| named.next().is_none())
+    }
+}
+
+impl Mix {
+    /// Returns the weights of the five operations: get, put, update, blind put and delete.
+    pub(crate) fn weights(&self) -> [f64; 5] {
+        [self.get, self.put, self.update, self.blind, self.delete]
+    }
+}
+
+pub(crate) fn within<T: PartialOrd + Display>(name: &str, value: T, low: T, high: T) -> Result<()> {
+    ensure!((&low..=&high).contains(&&value), "{name} is {value}; use {low} to {high}");
+    Ok(())
+}

@@ -1,0 +1,323 @@
+//! A simulated machine: the production node, with a simulated clock, network and disk.
+
+use crate::base::queue::Time;
+use crate::file::setup::{MAX_SKEW_MS, Property};
+use crate::parts::disk::Disk;
+use crate::parts::log::SimulatedLog;
+use crate::parts::places::Place;
+use crate::world::driver::Machine;
+use crate::world::{Happening, World};
+use dynamo_protocol::config::Config;
+use dynamo_protocol::door::Input;
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::message::{Message, Request, SameLayout};
+use dynamo_protocol::node::Node;
+use dynamo_protocol::ring::Member;
+use dynamo_server::Shell;
+use dynamo_server::delays::Lengths;
+use dynamo_server::driver::Driver as _;
+use dynamo_server::gossip::Pace;
+use dynamo_server::node::{About, Now};
+use dynamo_server::trees::WithTrees;
+use dynamo_server::wire::codec::Frame;
+use dynamo_server::wire::endpoint::QUEUE_BYTES;
+use dynamo_server::wire::status::{Digests, Status};
+use std::collections::{BTreeMap, VecDeque};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The maximum number of datagrams that one event-loop iteration handles, as in the real driver.
+const MAX_BATCH_DATAGRAMS: usize = 256;
+
+/// The number of datagrams that fit into a node's socket buffer. Further datagrams are lost.
+const MAX_WAITING: usize = 4096;
+
+pub(crate) struct Host {
+    /// The simulated node. While the node is down, only the disk inside this value matters.
+    pub(crate) shell: Shell<WithTrees<Disk>>,
+    pub(crate) log: Option<SimulatedLog>,
+    /// The node's position in the simulated network, which determines its address. It starts equal
+    /// to the node's number, and changes when two nodes swap addresses.
+    pub(crate) place: u32,
+    /// The addresses that the node read from its configuration file at its last start. The node
+    /// does not see later edits of that file.
+    pub(crate) file: BTreeMap<NodeId, SocketAddr>,
+    /// Whether the operator has stopped the node. It then stays down when the faults end.
+    pub(crate) is_stopped: bool,
+    /// Whether the operator has restored this disk from a backup, and the node has not yet detected
+    /// and accepted that.
+    pub(crate) is_restored: bool,
+    /// How often the node's current process had reported its disk as an old backup at the last
+    /// check. `check_old_disk` compares against it to notice a new report.
+    pub(crate) old_disks: u64,
+    pub(crate) faults: u32,
+    /// The number of times that the node has crashed. The simulator uses it to ignore events that
+    /// were scheduled before a crash.
+    pub(crate) process: u32,
+    /// Datagrams that have arrived, with their senders.
+    pub(crate) inbox: VecDeque<(SocketAddr, Vec<u8>)>,
+    /// Whether an event-loop iteration is in progress.
+    pub(crate) is_busy: bool,
+    /// Whether the current event-loop iteration removes a tombstone.
+    pub(crate) reaps: bool,
+    /// The time of the node's earliest scheduled wake-up.
+    pub(crate) woken: Option<Time>,
+    /// Additional processing time for each datagram, in milliseconds.
+    pub(crate) slowness: f64,
+    /// `Some` if the node's process is paused periodically, as a simulated fault.
+    pub(crate) stalls: Option<Stalls>,
+    /// How far this machine's clock is ahead of the true time, in microseconds.
+    pub(crate) skew: i64,
+    pub(crate) is_flushing: bool,
+}
+
+/// A fault that pauses a process periodically. Starting at `since`, the process is paused for
+/// `length`, runs for 50 ms, is paused again, and so on. Datagrams that arrive during a pause wait
+/// in its socket buffer.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Stalls {
+    pub(crate) since: Time,
+    pub(crate) length: Duration,
+}
+
+impl Stalls {
+    const RUNS_FOR: Duration = Duration::from_millis(50);
+
+    /// Returns the end of the current pause, or `None` if the process is not paused at `now`.
+    fn end(self, now: Time) -> Option<Time> {
+        let period_ns = (self.length + Stalls::RUNS_FOR).as_nanos() as u64;
+        let end = Time(now.0 - (now.0 - self.since.0) % period_ns) + self.length;
+        (end > now).then_some(end)
+    }
+}
+
+/// The simulator adds this offset to all clocks, so that a slow clock never shows a negative time.
+const BEGINNING_US: i64 = 1_000 * MAX_SKEW_MS as i64;
+
+/// The startup settings of a simulated node, with the default timers and queues.
+pub(crate) fn about(config: &Arc<Config>, id: NodeId, nodes: u32) -> About {
+    let address = |id: u64| (NodeId(id), Place::Node(id as u32).address());
+    let (name, address_of_me) = (id.to_string(), address(id.0).1.to_string());
+    About {
+        me: Member { id, name, weight: 1, zone: None, address: address_of_me },
+        config: config.clone(),
+        founders: (0..nodes.into()).map(address).collect(),
+        lengths: Lengths::DEFAULT,
+        pace: Pace::default(),
+        queue_bytes: QUEUE_BYTES,
+    }
+}
+
+impl Host {
+    pub(crate) fn node(&self) -> &Node<WithTrees<Disk>> {
+        self.shell.node()
+    }
+
+    pub(crate) fn disk_mut(&mut self) -> &mut Disk {
+        self.shell.node_mut().store_mut()
+    }
+
+    pub(crate) fn is_up(&self) -> bool {
+        self.faults == 0
+    }
+
+    /// Returns the node's answer to a status request. Returns `None` if the node would not answer,
+    /// because it is down, is still verifying its disk, or must stop.
+    pub(crate) fn status(&self, digests: Digests) -> Option<Status> {
+        let answers = self.is_up() && !self.node().is_verifying() && !self.shell.must_stop();
+        answers.then(|| self.shell.status_at_once(digests))
+    }
+
+    /// Records that one of the faults that keep the node down has ended. Returns true if no such
+    /// fault is left.
+    pub(crate) fn recovers(&mut self) -> bool {
+        self.faults -= 1;
+        self.faults == 0
+    }
+}
+
+impl World {
+    /// Runs one event-loop iteration that passes `inputs` directly to the node, without a datagram.
+    pub(crate) fn order(&mut self, node: u32, inputs: impl IntoIterator<Item = Input>) {
+        self.hosts[node as usize].is_busy = true;
+        let Ok(()) = Machine::new(self, node).iterate_without_timers(|machine| {
+            inputs.into_iter().for_each(|input| machine.shell().step(input));
+            Ok(())
+        });
+    }
+
+    /// Returns the current time as seen by a node whose clock is `skew` microseconds ahead.
+    pub(crate) fn clock(&self, skew: i64) -> Now {
+        let true_us = (self.now.0 / 1000) as i64;
+        Now { at: self.now.since_start(), clock_us: (BEGINNING_US + true_us + skew).max(0) as u64 }
+    }
+
+    /// Delivers a datagram to a node. The datagram is lost if the node is down, is cut off from the
+    /// sender, or has a full socket buffer.
+    pub(crate) fn arrive_at(&mut self, place: u32, from: SocketAddr, datagram: Vec<u8>) {
+        let node = self.places.resident(place);
+        let (is_cut, lost) = match Place::of(from) {
+            Place::Node(sender) => (self.network.is_cut(sender, place), "packets-to-nowhere"),
+            Place::Client(_) => (false, "requests-to-the-dead"),
+        };
+        let host = &mut self.hosts[node as usize];
+        if !host.is_up() || is_cut || host.inbox.len() >= MAX_WAITING {
+            return self.counters.count(lost);
+        }
+        host.inbox.push_back((from, datagram));
+        self.begin_turn(node);
+    }
+
+    /// Begins an event-loop iteration for the datagrams in the node's inbox. Does nothing if an
+    /// iteration is already in progress.
+    fn begin_turn(&mut self, node: u32) {
+        let host = &mut self.hosts[node as usize];
+        if let Some(end) = host.stalls.and_then(|stalls| stalls.end(self.now)) {
+            if host.woken.replace(end) != Some(end) {
+                self.queue.push(end, Happening::Wake { node, process: host.process });
+            }
+            return;
+        }
+        if std::mem::replace(&mut host.is_busy, true) {
+            return;
+        }
+        let count = host.inbox.len().min(MAX_BATCH_DATAGRAMS);
+        let ms = self.timings.processing_ms(count.max(1), &mut self.random.nodes)
+            + host.slowness * count.max(1) as f64;
+        if ms == 0.0 {
+            return self.work(node, count);
+        }
+        let worked = Happening::Worked { node, process: host.process, count };
+        self.queue.push(self.now.after_ms(ms), worked);
+    }
+
+    /// Makes the node handle the first `count` datagrams of its inbox, and all timers that are due.
+    pub(crate) fn work(&mut self, node: u32, count: usize) {
+        let taken: Vec<_> = self.hosts[node as usize].inbox.drain(..count).collect();
+        if !self.setup.load.probes_ms.is_empty() {
+            taken.iter().for_each(|(_, datagram)| self.record_freshness(node, datagram));
+        }
+        let Ok(()) = Machine::new(self, node).iterate(|machine| {
+            machine.receive(&taken);
+            Ok(())
+        });
+    }
+
+    /// Begins to commit the writes of an event-loop iteration. `reaps` says whether the iteration
+    /// removes a tombstone.
+    pub(crate) fn begin_commit(&mut self, node: u32, reaps: bool) {
+        let host = &mut self.hosts[node as usize];
+        self.refiner.check(NodeId(node.into()), host.disk_mut(), self.now);
+        if let Some(count) = host.disk_mut().reads.excess.take() {
+            let what = format!("n{node} stalls: it reads {count} records in one step");
+            self.judge.wrong(Property::NoFalseFailure, self.now, what);
+        }
+        host.reaps = reaps;
+        let ms = match host.node().store().has_uncommitted() {
+            true => self.timings.commit_ms(&mut self.random.nodes),
+            false => 0.0,
+        };
+        if ms == 0.0 {
+            return self.committed(node);
+        }
+        let committed = Happening::Committed { node, process: host.process };
+        self.queue.push(self.now.after_ms(ms), committed);
+    }
+
+    /// Finishes the commit of an event-loop iteration, and sends the datagrams that waited for it.
+    /// Then begins the next iteration if the inbox is not empty.
+    pub(crate) fn committed(&mut self, node: u32) {
+        self.follow_layout(node);
+        self.check_old_disk(node);
+        self.look_at_disk(node, self.hosts[node as usize].reaps);
+        let host = &mut self.hosts[node as usize];
+        if let Some(sockets) = &mut self.sockets {
+            sockets.suspicions.extend(host.node().suspects().map(|peer| (node, peer.0 as u32)));
+        }
+        if let Some(log) = &mut host.log {
+            let disk = host.shell.node().store();
+            log.commit(disk, disk.must_sync);
+        }
+        host.disk_mut().commit();
+        if host.node().store().has_buffered() && !host.is_flushing {
+            host.is_flushing = true;
+            let flush = Happening::Flush { node, process: host.process };
+            self.queue.push(self.now.after_ms(self.setup.machines.flush_ms as f64), flush);
+        }
+        Machine::new(self, node).release();
+        let host = &mut self.hosts[node as usize];
+        host.is_busy = false;
+        if host.shell.has_closed(host.inbox.is_empty()) {
+            return self.stop(node);
+        }
+        match host.inbox.is_empty() {
+            true => self.set_alarm(node),
+            false => self.begin_turn(node),
+        }
+    }
+
+    /// If the datagram asks this node to read a key, records whether the node already has a value
+    /// for that key. The measurement of stale reads uses this record.
+    fn record_freshness(&mut self, node: u32, datagram: &[u8]) {
+        for frame in dynamo_server::internal::frames(datagram).unwrap_or_default() {
+            let (id, key) = match frame {
+                Frame::Request(Request { id, key, .. })
+                | Frame::Peer {
+                    message: Message::SameLayout(SameLayout::Read { id, key, .. }),
+                    ..
+                } => (id, key),
+                _ => continue,
+            };
+            // A measurement of staleness (a probe) writes a new key exactly once. Any object for
+            // that key therefore contains the probe's value.
+            let core = self.hosts[node as usize].node();
+            self.ledger.fresh.entry((id, core.id())).or_insert(core.store().object(&key).is_some());
+        }
+    }
+
+    /// Passes the latest changes on a node's disk to the history checker. `reaps` is true if the
+    /// removal of a tombstone caused these changes.
+    pub(crate) fn look_at_disk(&mut self, node: u32, reaps: bool) {
+        let changes = self.hosts[node as usize].disk_mut().take_changes();
+        let mut doubtful: Vec<u32> = Vec::new();
+        for change in changes {
+            if self.ledger.note(node, &change) {
+                doubtful.extend(self.judge.changed(&change, reaps, self.now));
+            }
+        }
+        doubtful.dedup();
+        doubtful.into_iter().for_each(|key| self.merge_all(key));
+    }
+
+    pub(crate) fn flush(&mut self, node: u32) {
+        let host = &mut self.hosts[node as usize];
+        host.is_flushing = false;
+        host.disk_mut().flush();
+        host.log.iter_mut().for_each(SimulatedLog::flush);
+    }
+
+    /// Schedules the node's wake-up again. Needed after a pause, during which wake-ups are dropped.
+    pub(crate) fn reset_alarm(&mut self, node: u32) {
+        self.hosts[node as usize].woken = None;
+        self.set_alarm(node);
+    }
+
+    /// Schedules a wake-up for the node's next deadline, unless an earlier wake-up is scheduled.
+    fn set_alarm(&mut self, node: u32) {
+        let Host { shell, woken, process, .. } = &mut self.hosts[node as usize];
+        let next = shell.next_deadline().map(|next| Time::after_start(next).max(self.now));
+        if let Some(next) = next.filter(|next| woken.is_none_or(|woken| *next < woken)) {
+            *woken = Some(next);
+            self.queue.push(next, Happening::Wake { node, process: *process });
+        }
+    }
+
+    pub(crate) fn wake(&mut self, node: u32) {
+        let host = &mut self.hosts[node as usize];
+        if host.woken == Some(self.now) {
+            host.woken = None;
+            self.begin_turn(node);
+        }
+    }
+}
