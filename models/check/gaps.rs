@@ -11,7 +11,7 @@ use crate::scenario::internal::Down;
 use crate::scenario::{Fault, FaultCounts, FaultMode, Property, Scenario};
 
 /// One known difference between real nodes and the model. `src/tools/simulator/tests/conformance/` and
-/// `models/tests/inputs.rs` look for differences that this list lacks.
+/// `models/tests/cluster_model/inputs.rs` look for differences that this list lacks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Gap {

@@ -1,6 +1,6 @@
 //! Precomputed search results (the *table of theorems*), read from `theorems.jsonl` with one row
 //! per line. They are stored because computing the whole table takes minutes.
-//! `models/tests/table.rs` recomputes the rows, and generates the tables in `reports/theorems.md`
+//! `models/tests/analyses/table.rs` recomputes the rows, and generates the tables in `reports/theorems.md`
 //! from them.
 
 use super::configuration::{Configuration, PROPERTIES};

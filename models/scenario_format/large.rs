@@ -13,7 +13,7 @@
 //! If that needs too many nodes, a scenario file is refused. For the configuration file of a real
 //! node, the checker instead uses a *sample* of the nodes, and each verdict says so.
 //!
-//! The reduction is not proved correct. `models/tests/large.rs` compares its verdicts with those of
+//! The reduction is not proved correct. `models/tests/cluster_model/large.rs` compares its verdicts with those of
 //! whole clusters.
 
 use super::down::Down;

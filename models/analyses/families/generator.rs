@@ -3,7 +3,7 @@
 //!
 //! A bug often needs two or three features that nobody has thought of combining. So one random
 //! choice depends on another only where the result would otherwise be invalid or pointless.
-//! `models/tests/families.rs` lists the scenario keys that are never generated, with the reasons.
+//! `models/tests/analyses/families.rs` lists the scenario keys that are never generated, with the reasons.
 
 use super::{Rng, guarantees};
 use crate::cluster_model::hashed::fingerprint;

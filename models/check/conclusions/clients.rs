@@ -3,7 +3,7 @@
 //! A user who gives only settings, as in `dynamo check --n 3`, reads the verdict as a statement
 //! about those settings. But the command then chooses two clients, and other clients might break
 //! the property. So such a "holds" gets a warning, unless a theorem or the known answers of
-//! `dynamo promises` confirm it for other clients too. `tests/overclaims/drawn.rs` tests this rule.
+//! `dynamo promises` confirm it for other clients too. `tests/checker/overclaims/drawn.rs` tests this rule.
 
 use crate::guarantees::Promise;
 use crate::guarantees::proved::theorems_for;

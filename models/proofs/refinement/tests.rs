@@ -1,5 +1,5 @@
 //! The refinement check looks at each step of a node in isolation. These tests show that this is
-//! sound for the Ivy model. `models/tests/refinement.rs` runs the check itself on the protocol
+//! sound for the Ivy model. `models/tests/cluster_model/refinement.rs` runs the check itself on the protocol
 //! core.
 
 use super::change::agreement::AGREEMENT;

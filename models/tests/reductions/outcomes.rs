@@ -168,8 +168,12 @@ fn the_abstraction_keeps_after() {
     {
         let cluster = format!("nodes=2 n=2 r=1 w=1 read-repair='{repair}'");
         let scripts = "get k@1 after c1.1|get k@0|put k@0";
-        let mut scenario =
-            crate::verdicts::scenario("", &cluster, scripts, &format!("[faults] {faults}"));
+        let mut scenario = crate::analyses::verdicts::scenario(
+            "",
+            &cluster,
+            scripts,
+            &format!("[faults] {faults}"),
+        );
         let whole =
             crate::verdicts_only(&scenario).reductions(Switch::Off).outcomes().unwrap().outcomes;
         scenario.set_outcomes(whole.into_iter().map(|it| (it, true)));

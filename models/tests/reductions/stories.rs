@@ -7,8 +7,8 @@
 //! those simplifications.
 
 use super::{abstraction, passes, random};
-use crate::false_holds::scenario;
-use crate::{is_thorough, is_whole, museum};
+use crate::checker::false_holds::scenario;
+use crate::{analyses::museum, is_thorough, is_whole};
 use dynamo_models::cluster_model::Abstraction;
 use dynamo_models::scenario::{Scenario, Sought};
 use dynamo_models::search::{Exhaust as _, Limits};

@@ -2,7 +2,7 @@
 //! same verdicts as the unreduced search.
 
 use super::{passes, random, world};
-use crate::{enough, is_thorough, is_whole, museum, sampled, suite_up_to, thinned};
+use crate::{analyses::museum, enough, is_thorough, is_whole, sampled, suite_up_to, thinned};
 use dynamo_models::check::internal::{Searched, decide_with_searches};
 use dynamo_models::check::{Decision, Method, Strategy, Verdict, decide};
 use dynamo_models::cluster_model::{Abstraction, Action, ClusterModel};

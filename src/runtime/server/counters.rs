@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 /// The names of a node's counters, except those of [`Refused`] and of injected faults.
-/// `tests/health.rs` reports any name that is missing here.
+/// `tests/runtime/health.rs` reports any name that is missing here.
 const OF_A_NODE: &str = "\
     acknowledgements commits damaged-records deferred dropped-copies exchanged fallback-puts fallback-reads \
     flushes forwarded-puts \

@@ -1,0 +1,11 @@
+//! Tests the analyses that run many checks, such as `promises`, `museum` and `--why`.
+
+mod families;
+mod incident;
+mod moment;
+pub(crate) mod museum;
+mod promises;
+mod table;
+mod theorems;
+pub(crate) mod verdicts;
+mod why;

@@ -1,0 +1,14 @@
+//! Tests `Check`: the searches that it chooses, and the verdicts that it derives from them.
+
+mod conclusions;
+mod counterintuitive;
+mod empty;
+mod eventually;
+pub(crate) mod false_holds;
+mod lemmas;
+mod limits;
+mod numbers;
+mod proved;
+mod schedule;
+mod shortening;
+mod suite;

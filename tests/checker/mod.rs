@@ -1,0 +1,20 @@
+//! Tests the verbs that check, explore and explain a scenario.
+
+mod check;
+mod delays;
+pub(crate) mod event_order;
+pub(crate) mod explore;
+mod front_ends;
+mod museum;
+mod oracles;
+mod outcomes;
+mod overclaims;
+mod partial_results;
+mod promises;
+mod prove;
+mod questions;
+mod shards;
+mod theorems;
+mod trace;
+mod why;
+mod without;

@@ -1,0 +1,12 @@
+//! Tests the help, the input and the signals of the command, and the verbs that compute without a cluster.
+
+mod cluster_tables;
+mod first_hour;
+mod help;
+mod odd_input;
+mod parsers;
+mod pbs;
+mod report;
+mod ring;
+mod signals;
+mod simulate;
