@@ -14,6 +14,9 @@ fn main() -> io::Result<()> {
     for name in CRATES {
         parts.push(dynamo_source_hash::announced(name)?.into_bytes());
     }
+    if env::var_os("CARGO_FEATURE_STATERIGHT").is_some() {
+        parts.push(dynamo_source_hash::announced("actor")?.into_bytes());
+    }
     let root = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").expect("cargo sets it"));
     // Tell dependent crates where this folder is, because the web page embeds scenarios from it.
     println!("cargo::metadata=folder={}", root.display());

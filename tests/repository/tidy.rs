@@ -261,7 +261,7 @@ fn the_folders_of_a_check_use_only_those_before_them() {
     for (folder, later) in
         [("planning", &["searching", "conclusions"][..]), ("searching", &["conclusions"])]
     {
-        let sources = files(&Path::new("models/check").join(folder));
+        let sources = files(&Path::new("models/checker/check").join(folder));
         assert!(!sources.is_empty());
         for (path, text) in sources {
             let used = later.iter().filter(|it| text.contains(&format!("check::{it}::")));

@@ -4,13 +4,13 @@
 
 use crate::exact::explore_exactly;
 use crate::plain::scenario;
-use dynamo_models::cluster_model::stateright::{
-    ActorEncoding, Encoded, EncodedAction, EncodedState, EncodingError, Judged as _,
-    ParticipantState, seen,
+use dynamo_actor::plain::{
+    ActorEncoding, Encoded, EncodedAction, EncodedState, EncodingError, ParticipantState, seen,
 };
 use dynamo_models::cluster_model::{Action, ClusterModel, Disk, Process, State, client_of};
 use dynamo_models::scenario::{Fault, Property, Scenario};
 use dynamo_models::search::{self, Limits, Marks, Space};
+use dynamo_models::stateright::Judged as _;
 use dynamo_protocol::door::Effect;
 use dynamo_protocol::message::Answer;
 use dynamo_protocol::node::Node;

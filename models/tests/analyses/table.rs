@@ -1,4 +1,4 @@
-//! The table of known theorems, `models/guarantees/theorems.jsonl`, and the report that shows it.
+//! The table of known theorems, `models/checker/guarantees/theorems.jsonl`, and the report that shows it.
 //!
 //! ```text
 //! cargo test --test models table::measure -- --ignored    searches every row again and writes the table

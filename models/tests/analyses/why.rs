@@ -1,8 +1,8 @@
 //! Tests `Report::why`, which explains a verdict. It changes one setting or protocol decision at a
 //! time, and reports the changes that reverse the verdict.
 
-use crate::checker::false_holds::scenario;
 use crate::is_whole;
+use crate::scenario;
 use dynamo_models::check::{Check, Status};
 use dynamo_models::scenario::{Choice, Museum, Scenario};
 use dynamo_models::search::Limits;
@@ -162,7 +162,7 @@ fn a_neighbour_that_ends_at_its_budget_is_not_known() {
 
 #[test]
 fn each_wrong_choice_of_the_museum_has_words_and_a_bug_that_makes_it() {
-    let (museum, table) = (museum(), include_str!("../../analyses/why/protections.txt"));
+    let (museum, table) = (museum(), include_str!("../../checker/analyses/why/protections.txt"));
     for line in table.lines().map(|it| Vec::from_iter(it.split(" | "))) {
         let exhibit = museum.worlds.iter().find(|it| it.bug == line[1]).unwrap();
         assert!(

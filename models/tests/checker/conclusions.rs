@@ -224,7 +224,7 @@ fn an_abstraction_that_a_limit_has_stopped_clears_nothing() {
 fn a_verdict_under_last_writer_wins_says_whether_it_needs_equal_clocks() {
     let rest = "expect = { regular = '?', converges = '?' }\noutcomes.'c0.3 = v1' = '?'";
     let cluster = "nodes=2, n=2, r=2, w=1, anti-entropy='off', versioning='last-writer-wins'";
-    let asked = crate::checker::false_holds::scenario(cluster, "put k@0, put k@1, get k@0", rest);
+    let asked = crate::scenario(cluster, "put k@0, put k@1, get k@0", rest);
     let report = Check::new(&asked).run().unwrap();
     for one in conclusions(&report) {
         let but = format!("it is {} if clocks disagree", one.opposite());
@@ -244,8 +244,7 @@ fn a_verdict_names_late_puts_if_a_put_can_fail() {
         ("duplicates", "expect.regular", false),
     ] {
         let rest = format!("faults.{fault} = 1\n{goal} = '?'");
-        let asked =
-            crate::checker::false_holds::scenario("nodes=1, n=1, r=1, w=1", "put k, get k", &rest);
+        let asked = crate::scenario("nodes=1, n=1, r=1, w=1", "put k, get k", &rest);
         let report = Check::new(&asked).run().unwrap();
         assert_eq!(report.to_string().contains("has given up"), is_named, "{rest}: {report}");
     }

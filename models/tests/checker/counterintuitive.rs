@@ -1,7 +1,7 @@
 //! Tests settings that seem to give a guarantee, but do not. Each counterexample needs a particular
 //! choice of clients and nodes, so a check that leaves out that choice would report a false `holds`.
 
-use crate::checker::false_holds::scenario;
+use crate::scenario;
 use dynamo_models::check::{Check, Status};
 use dynamo_models::scenario::Property::{
     self, Linearizable, MonotonicReads, NoLostWrite, ReadYourWrites, Regular,

@@ -8,7 +8,7 @@ use dynamo_models::search::Limits;
 
 fn report(steps: &[&str], rest: &str, states: Option<u64>) -> Report {
     let cluster = "nodes = 2, n = 2, r = 1, w = 1, quorum = 'strict', anti-entropy = 'off'";
-    let scenario = crate::checker::false_holds::scenario(cluster, &steps.join(", "), rest);
+    let scenario = crate::scenario(cluster, &steps.join(", "), rest);
     check(&scenario, &Limits { states, ..Limits::default() }.into(), &mut |_| true).unwrap()
 }
 

@@ -11,11 +11,7 @@ use dynamo_models::trace::Lasso;
 fn lossy(anti_entropy: &str, rest: &str) -> Scenario {
     let cluster = "nodes = 2, n = 2, r = 1, w = 1, quorum = 'strict', read-repair = 'off'";
     let rest = format!("faults.drops = 1\nexpect = {{ no-lost-write = 'holds' }}\n{rest}");
-    crate::checker::false_holds::scenario(
-        &format!("{cluster}, anti-entropy = '{anti_entropy}'"),
-        "put k@0",
-        &rest,
-    )
+    crate::scenario(&format!("{cluster}, anti-entropy = '{anti_entropy}'"), "put k@0", &rest)
 }
 
 fn eventually(check: Check<'_>, condition: fn(&Snapshot) -> bool) -> Finding {

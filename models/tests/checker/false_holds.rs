@@ -1,5 +1,6 @@
 //! Tests scenarios in which the checker could easily report `holds` for a property that is false.
 
+use crate::scenario;
 use dynamo_models::check::{Check, Gap, Status};
 use dynamo_models::cluster_model::{Action, ClusterModel, Kind};
 use dynamo_models::scenario::{Property, Scenario};
@@ -14,16 +15,6 @@ use std::collections::BTreeMap;
 
 const PAIR: &str = "nodes = 2, n = 2, r = 1, w = 1, anti-entropy = 'off', read-repair = 'off'";
 const STAMPS: &str = "versioning = 'last-writer-wins'";
-
-/// Builds a scenario from short texts. In `clients`, `;` separates the clients, and `,` separates
-/// the steps of one client.
-pub(crate) fn scenario(cluster: &str, clients: &str, rest: &str) -> Scenario {
-    let client = |steps: &str| format!("{{ steps = {:?} }}, ", Vec::from_iter(steps.split(", ")));
-    let clients = String::from_iter(clients.split("; ").map(client));
-    let text =
-        format!("format = 1\ntitle = 't'\ncluster = {{ {cluster} }}\nclient = [{clients}]\n{rest}");
-    Scenario::parse(&text, "a test").unwrap()
-}
 
 /// Checks `property`, and returns the reason why it is refuted, or `None` if it holds. Also asserts
 /// that the counterexample replays from a trace file.

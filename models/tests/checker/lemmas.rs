@@ -7,7 +7,7 @@ use dynamo_models::check::{Check, Status};
 use dynamo_models::scenario::{ClientOutcome, Property, Scenario};
 
 fn scenario(cluster: &str, scripts: &[&str], rest: &str) -> Scenario {
-    crate::checker::false_holds::scenario(cluster, &scripts.join("; "), rest)
+    crate::scenario(cluster, &scripts.join("; "), rest)
 }
 
 #[test]

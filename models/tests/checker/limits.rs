@@ -1,8 +1,8 @@
 //! Stops checks at random points, with each kind of limit (states, time, memory and so on). A limit
 //! may make a verdict inconclusive, but must never change it to a different verdict.
 
-use crate::checker::false_holds::scenario;
 use crate::is_thorough;
+use crate::scenario;
 use dynamo_models::check::internal::gaps_of;
 use dynamo_models::check::{Check, Report, Runs, Status, Verdict};
 use dynamo_models::cluster_model::{Bound, Bounded};

@@ -4,7 +4,7 @@ mod conclusions;
 mod counterintuitive;
 mod empty;
 mod eventually;
-pub(crate) mod false_holds;
+mod false_holds;
 mod lemmas;
 mod limits;
 mod numbers;

@@ -1,8 +1,8 @@
 //! Tests the schedule of a check: which searches it runs, in which order, and with how many states.
 //! Each test has a scenario that a simpler schedule would fail to decide, or would decide slowly.
 
-use crate::checker::false_holds::scenario;
 use crate::named;
+use crate::scenario;
 use dynamo_models::check::internal::{as_test, conclusions, schedule, searches, with_status};
 use dynamo_models::check::{Check, Engine, Method, Report, Status, Verdict, refutes};
 use dynamo_models::scenario::{Batches, Property, Scenario};

@@ -8,7 +8,7 @@ use dynamo_models::scenario::{Property, Scenario, Step};
 fn scenario(clients: &[&[&str]], rest: &str) -> Scenario {
     let cluster = "nodes = 2, n = 2, r = 1, w = 2, quorum = 'strict', anti-entropy = 'off'";
     let scripts = Vec::from_iter(clients.iter().map(|steps| steps.join(", ")));
-    crate::checker::false_holds::scenario(cluster, &scripts.join("; "), rest)
+    crate::scenario(cluster, &scripts.join("; "), rest)
 }
 
 #[test]

@@ -408,11 +408,7 @@ fn a_request_that_needs_a_dead_node_is_refuted_without_its_retries() {
     for cluster in
         ["nodes=5, n=3, r=2, w=3, quorum='strict'", "nodes=7, n=3, r=2, w=3, quorum='strict'"]
     {
-        let all = crate::checker::false_holds::scenario(
-            cluster,
-            "put k",
-            "expect.available-writes = '?'",
-        );
+        let all = crate::scenario(cluster, "put k", "expect.available-writes = '?'");
         let limits = Limits { states: Some(5_000), ..Limits::default() };
         let found = ClusterModel::new(&all).unwrap().search(
             &[Property::AvailableWrites],

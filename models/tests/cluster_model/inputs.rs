@@ -107,7 +107,7 @@ fn no_step_reads_the_origin_of_an_answered_put() {
     let faults = "faults = { drops = 2, timeouts = 1, duplicates = 1, full-disks = 1, suspicions = 1, repeated-puts = 1, total = 2 }
         expect.no-lost-write = 'holds'";
     let cluster = "nodes = 4, n = 2, r = 1, w = 1, read-repair = 'off', anti-entropy = 'off'";
-    let forwarded = crate::checker::false_holds::scenario(cluster, "put k@3", faults);
+    let forwarded = crate::scenario(cluster, "put k@3", faults);
     let check = crate::verdicts_only(&forwarded).variant(|node, input| {
         let mut forgetful = node.clone();
         forget_spent_origins(&mut forgetful);

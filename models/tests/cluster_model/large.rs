@@ -1,7 +1,7 @@
 //! Tests the reduction of clusters with more than seven nodes to smaller ones, and scenarios in
 //! which a whole zone is down.
 
-use crate::checker::false_holds::scenario;
+use crate::scenario;
 use crate::{is_thorough, is_whole};
 use dynamo_models::check::Status;
 use dynamo_models::scenario::internal::{Down, reduce, remarks};

@@ -1,6 +1,6 @@
 //! Tests the mode `late-puts`, in which a put reaches its node after its client has given up.
 
-use crate::checker::false_holds::scenario;
+use crate::scenario;
 use dynamo_models::check::{Check, Report, Status};
 use dynamo_models::scenario::Scenario;
 use dynamo_models::trace::{TraceFile, replay_on_core, svg};

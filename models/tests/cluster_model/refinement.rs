@@ -19,7 +19,7 @@ fn asking_refines(scenario: &Scenario) -> Scenario {
 }
 
 fn scenario(cluster: &str) -> Scenario {
-    crate::checker::false_holds::scenario(&format!("n = 2, r = 1, w = 2{cluster}"), "put k@0", "")
+    crate::scenario(&format!("n = 2, r = 1, w = 2{cluster}"), "put k@0", "")
 }
 
 #[test]

@@ -167,7 +167,7 @@ fn the_facts_of_the_suite_are_true() {
 static DRAWN: LazyLock<Vec<Cause>> = LazyLock::new(|| {
     // Add one hand-written scenario that produces a `skew` fact. Clock skew matters only with two
     // coordinators, and the shortest run of a random scenario usually has just one.
-    let skewed = crate::checker::false_holds::scenario(
+    let skewed = crate::scenario(
         "nodes=3, n=3, r=2, w=2, versioning='last-writer-wins', anti-entropy='off'",
         "put k@0, put k@1, get k@2 r=one",
         "faults.skewed-clocks = 'on'\nexpect.regular = '?'",

@@ -83,7 +83,7 @@ impl Copy {
             "models/cluster_model/lib.rs",
             "src/runtime/server/lib.rs",
             "src/client/lib.rs",
-            "models/lib.rs",
+            "models/checker/lib.rs",
         ] {
             let root = contents.get_mut(Path::new(root)).expect("the root of the crate");
             root.extend(b"pub(crate) use dynamo_protocol::planted;\n");

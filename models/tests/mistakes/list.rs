@@ -64,7 +64,7 @@ pub(crate) const CLIENT: &[&str] = &["src/client"];
 pub(crate) const REDUCTIONS: &[&str] = &["models/cluster_model"];
 
 /// The folders of the checker's code that turns search results into verdicts.
-pub(crate) const CHECK: &[&str] = &["models/check", "models/application"];
+pub(crate) const CHECK: &[&str] = &["models/checker/check", "models/checker/application"];
 
 /// The check that should be the first to detect a planted bug.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize)]

@@ -105,11 +105,7 @@ fn run(model: &ClusterModel, seed: u64, value: fn(u64) -> String) -> Vec<String>
 /// `VALUES`.
 fn ignores_values(versioning: &str, variant: Variant) -> bool {
     let cluster = format!("nodes = 4, n = 3, r = 2, w = 2, versioning = '{versioning}'");
-    let model = ClusterModel::varied(
-        &crate::checker::false_holds::scenario(&cluster, "get k", ""),
-        variant,
-    )
-    .unwrap();
+    let model = ClusterModel::varied(&crate::scenario(&cluster, "get k", ""), variant).unwrap();
     (0..if dynamo_sample::is_thorough() { 200 } else { 5 }).all(|seed| {
         let [first, others @ ..] = VALUES.map(|value| run(&model, seed, value));
         assert!(first.len() > STEPS as usize);

@@ -179,5 +179,5 @@ fn is_too_bold(
 /// and `|` separates clients.
 fn world(cluster: &str, scripts: &str, more: &str) -> Scenario {
     let clients = scripts.replace(',', ", ").replace('|', "; ");
-    crate::checker::false_holds::scenario(&cluster.replace(' ', ", "), &clients, more)
+    crate::scenario(&cluster.replace(' ', ", "), &clients, more)
 }

@@ -7,7 +7,7 @@
 //! those simplifications.
 
 use super::{abstraction, passes, random};
-use crate::checker::false_holds::scenario;
+use crate::scenario;
 use crate::{analyses::museum, is_thorough, is_whole};
 use dynamo_models::cluster_model::Abstraction;
 use dynamo_models::scenario::{Scenario, Sought};

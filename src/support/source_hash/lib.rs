@@ -67,8 +67,10 @@ fn sources(root: &Path) -> io::Result<Vec<PathBuf>> {
             }
         }
     }
-    if !files.contains(&root.join("lib.rs")) {
-        return Err(io::Error::other("the sources of this crate are not beside its Cargo.toml"));
+    if !files.iter().any(|file| file.ends_with("lib.rs")) {
+        return Err(io::Error::other(
+            "the sources of this crate are not in the folder of its Cargo.toml",
+        ));
     }
     files.sort();
     Ok(files)

@@ -1,0 +1,236 @@
+//! Checks scenarios with Stateright's own checkers. They give a second opinion on verdicts and
+//! counts, and a baseline for the speed of our engine.
+
+use crate::model::ActorCluster;
+use crate::properties::{MAX_PROPERTIES, Numbered, numbered};
+use dynamo_cluster_model::Violated;
+use dynamo_cluster_model::search::{Exploration, Limits, Marks, Progress, Space, Stopped};
+use dynamo_cluster_model::stateright::{Judged, properties, with_dummy};
+use dynamo_engine::clock::Instant;
+use dynamo_scenario::Property as Question;
+use stateright::{Checker, Expectation, Model, Property};
+use std::collections::HashMap;
+use std::panic::resume_unwind;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
+use std::thread::sleep;
+use std::time::Duration;
+
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Order {
+    BreadthFirst,
+    DepthFirst,
+}
+
+impl Judged for ActorCluster {
+    fn false_at(&self, state: &Self::State) -> Violated {
+        state.cluster().violated
+    }
+
+    fn after(
+        &self,
+        state: &Self::State,
+        action: Self::Action,
+        marks: &mut Marks,
+    ) -> Option<Self::State> {
+        Some(Space::step(self, state, &action, marks))
+    }
+
+    fn has_broken_premise(&self, marks: Marks) -> bool {
+        Space::is_broken(self, marks)
+    }
+}
+
+/// The point at which a search stops, unless it hits a limit first.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Until {
+    Exhausted,
+    /// Stop early once each property has a counterexample, and each goal an example.
+    Decided,
+}
+
+/// Wraps a model so that its search can be stopped, and keeps the first counterexample or example
+/// of each property. This works around three problems of Stateright 0.31. It ignores time limits
+/// when it runs on one thread. It cannot limit the number of unique states. And it overwrites the
+/// first counterexample with later ones.
+struct Watched<M: Model> {
+    model: M,
+    properties: Vec<Property<M>>,
+    until: Until,
+    signals: Arc<Signals>,
+}
+
+#[derive(Default)]
+struct Signals {
+    /// A flag that stops the search. While it is set, the model returns no actions for any state,
+    /// so the checker runs out of work.
+    has_ended: AtomicBool,
+    marks: AtomicU32,
+    is_broken: AtomicBool,
+    /// One bit for each property, set once a counterexample or example of it has been found.
+    discovered: AtomicU64,
+}
+
+const _: () = assert!(MAX_PROPERTIES <= u64::BITS as usize);
+
+impl<M: Judged> Model for Watched<M> {
+    type State = M::State;
+    type Action = M::Action;
+
+    fn init_states(&self) -> Vec<M::State> {
+        self.model.init_states()
+    }
+
+    fn actions(&self, state: &M::State, actions: &mut Vec<M::Action>) {
+        if !self.signals.has_ended.load(Relaxed) {
+            self.model.actions(state, actions);
+        }
+    }
+
+    fn next_state(&self, state: &M::State, action: M::Action) -> Option<M::State> {
+        let mut marks = Marks::default();
+        let after = self.model.after(state, action, &mut marks);
+        if marks != Marks::default() {
+            self.signals.marks.fetch_or(marks.0, Relaxed);
+            self.signals.is_broken.fetch_or(self.model.has_broken_premise(marks), Relaxed);
+        }
+        after
+    }
+
+    fn properties(&self) -> Vec<Property<Self>> {
+        with_dummy(numbered(self.properties.iter().map(|it| (it.expectation.clone(), it.name))))
+    }
+}
+
+impl<M: Judged> Numbered for Watched<M> {
+    fn is_true(&self, number: usize, state: &M::State) -> bool {
+        let (property, Signals { discovered, has_ended, .. }) =
+            (&self.properties[number], &*self.signals);
+        let usual = property.expectation == Expectation::Always;
+        if discovered.load(Relaxed) >> number & 1 == 1
+            || (property.condition)(&self.model, state) == usual
+        {
+            return usual;
+        }
+        let count = discovered.fetch_or(1 << number, Relaxed).count_ones() as usize + 1;
+        has_ended.fetch_or(self.until == Until::Decided && count == self.properties.len(), Relaxed);
+        !usual
+    }
+}
+
+/// Whether Stateright's checker can decide a property of the cluster model. It cannot decide
+/// convergence or availability.
+#[doc(hidden)]
+pub fn can_judge(property: Question) -> bool {
+    !property.is_about_continuations()
+}
+
+/// Explores a whole model with Stateright's checker. Uses one thread, because results would differ
+/// from run to run with several threads. Stateright reports neither the actions taken nor its
+/// memory use. So the result has no action counts, and only the process-wide memory limit applies.
+#[doc(hidden)]
+pub fn run<M: Judged + Send + Sync + 'static>(
+    model: M,
+    asked: &[Question],
+    order: Order,
+    limits: Limits,
+    report: &mut dyn FnMut(&Progress) -> bool,
+) -> Exploration<M::Action> {
+    let properties = properties(asked.iter().copied());
+    search(model, properties, Until::Exhausted, order, limits, report).exploration(asked)
+}
+
+/// The result of one of Stateright's checkers.
+pub(super) struct Searched<A> {
+    /// The search's statistics, the mechanisms that it exercised, and the reason why it stopped.
+    /// The counterexamples are not stored here, but in `runs`.
+    effort: Exploration<A>,
+    /// The first counterexample or example of each property, by its name.
+    pub(super) runs: HashMap<&'static str, Vec<A>>,
+}
+
+impl<A> Searched<A> {
+    pub(super) fn exploration(mut self, asked: &[Question]) -> Exploration<A> {
+        let refuted = asked.iter().filter_map(|&it| Some((it, self.runs.remove(it.name())?)));
+        Exploration { refuted: refuted.collect(), ..self.effort }
+    }
+}
+
+pub(super) fn search<M: Judged + Send + Sync + 'static>(
+    model: M,
+    properties: Vec<Property<M>>,
+    until: Until,
+    order: Order,
+    limits: Limits,
+    report: &mut dyn FnMut(&Progress) -> bool,
+) -> Searched<M::Action> {
+    let started = Instant::now();
+    let signals = Arc::<Signals>::default();
+    signals.has_ended.store(until == Until::Decided && properties.is_empty(), Relaxed);
+    let mut watch = |progress: &Progress, is_done: bool| {
+        let interrupted = || (!is_done && !report(progress)).then_some(Stopped::Interrupted);
+        let is_endless = signals.is_broken.load(Relaxed) && progress.unique > STATES_WHEN_BROKEN;
+        let broken = is_endless.then_some(Stopped::BrokenPremise);
+        limits.met(progress, 0, started.elapsed()).or(broken).or_else(interrupted)
+    };
+    let checker =
+        Watched { model, properties, until, signals: signals.clone() }.checker().threads(1);
+    let Searched { effort, runs } = match order {
+        Order::BreadthFirst => follow(checker.spawn_bfs(), &signals.has_ended, &mut watch),
+        Order::DepthFirst => follow(checker.spawn_dfs(), &signals.has_ended, &mut watch),
+    };
+    let (elapsed, marks) = (started.elapsed(), Marks(signals.marks.load(Relaxed)));
+    Searched { effort: Exploration { elapsed, marks, ..effort }, runs }
+}
+
+/// Waits until a checker has finished, and stops it early if `watch` returns a reason.
+fn follow<M: Judged>(
+    mut checker: impl Checker<Watched<M>>,
+    has_ended: &AtomicBool,
+    watch: &mut dyn FnMut(&Progress, bool) -> Option<Stopped>,
+) -> Searched<M::Action> {
+    let (started, handles) = (Instant::now(), checker.handles());
+    let mut stopped = None;
+    while !handles.iter().all(|handle| handle.is_finished()) {
+        // Poll often enough to measure the time within a few per cent, but not so often as to slow
+        // the search.
+        sleep((started.elapsed() / 32).clamp(SHORTEST_LOOK, LONGEST_LOOK));
+        if !has_ended.load(Relaxed) {
+            stopped = watch(&progress(&checker), false);
+            has_ended.fetch_or(stopped.is_some(), Relaxed);
+        }
+    }
+    for handle in handles {
+        handle.join().unwrap_or_else(|panic| resume_unwind(panic));
+    }
+    let progress = progress(&checker);
+    // While the stop flag is set, the model returns no actions. Clear the flag: Stateright needs
+    // the actions now, because it rebuilds each trace by replaying its path.
+    let is_decided = has_ended.swap(false, Relaxed).then_some(Stopped::AllRefuted);
+    let stopped = stopped.or_else(|| watch(&progress, true)).or(is_decided);
+    let runs = checker.discoveries().into_iter().map(|(name, path)| (name, path.into_actions()));
+    Searched {
+        effort: Exploration { progress, stopped, ..Exploration::empty() },
+        runs: runs.collect(),
+    }
+}
+
+/// The state limit after a step has violated `only-merges` (a node has dropped data from a copy).
+/// The state space may then be infinite. This many states are enough to find short counterexamples.
+const STATES_WHEN_BROKEN: u64 = 20_000;
+
+/// The shortest interval between two polls of a checker's progress. `LONGEST_LOOK` is the longest.
+const SHORTEST_LOOK: Duration = Duration::from_micros(50);
+const LONGEST_LOOK: Duration = Duration::from_millis(20);
+
+/// Converts Stateright's statistics to ours. Unlike Stateright, we do not count the initial state
+/// as generated, and we give it depth 0.
+fn progress<M: Model>(checker: &impl Checker<M>) -> Progress {
+    Progress {
+        unique: checker.unique_state_count() as u64,
+        generated: checker.state_count().saturating_sub(1) as u64,
+        depth: checker.max_depth().saturating_sub(1) as u32,
+        ..Progress::default()
+    }
+}

@@ -1,0 +1,550 @@
+//! [`Check`], the entry point for checking a scenario.
+//!
+//! Most methods of `Check` only set an option. `Check::run` turns the options into a `Query` (the
+//! list of things to search for, with the limits), executes the searches, and builds the `Report`.
+//! `Check::outcomes` instead lists every combination of answers that the clients can get.
+
+use super::planning::budgets::{THOROUGH_STATES, first_states};
+use super::planning::placed_models::PlacedModels;
+use super::planning::query::{Aim, Query};
+use super::planning::storage::Storage;
+use super::searching::early::Early;
+use super::searching::follow_ups::FollowUp;
+use super::searching::reach::each_example;
+use super::searching::rounds::Callbacks;
+use super::{
+    CheckError, Deadline, Encoding, Engine, Finding, Options, OutcomeList, OutcomeVerdict, Report,
+    Status, key,
+};
+use crate::cluster_model::internal::sample_outcomes;
+use crate::cluster_model::{Action, ClusterModel, Disk, Variant};
+use crate::scenario::internal::refit;
+use crate::scenario::{Property, Scenario, Sought, Switch};
+use crate::search::{Exploration, Limits, Marks, Progress, Spill, Team};
+#[cfg(feature = "stateright")]
+use dynamo_actor::{properties::UserProperty, search as actor_search, snapshot::Snapshot};
+use dynamo_protocol::door::{Effects, Input};
+use dynamo_protocol::node::Node;
+use std::collections::BTreeSet;
+use std::path::Path;
+
+/// Restricts a check to some of the scenario's properties and outcomes. A front end uses this when
+/// it wants only one counterexample or example to show.
+#[derive(Default)]
+pub(crate) struct Focus {
+    /// The properties to check.
+    pub(super) properties: Vec<Property>,
+    /// Whether to check the lines of `[outcomes]` too.
+    pub(super) has_outcomes: bool,
+    /// Whether the check stops as soon as it has found one counterexample or example.
+    pub(super) ends_at_first_run: bool,
+    /// If the check starts in the last state of a saved trace, these are the actions that lead to
+    /// that state. `None` if the check starts in the scenario's initial state.
+    pub(super) past: Option<Vec<Action>>,
+}
+
+/// A builder that checks a scenario. By default, `Check::new(&scenario).run()` works in memory and
+/// has no limits. For each property it uses the cheapest search that gives a verdict. The other
+/// methods change these defaults.
+///
+/// A scenario may have a [bound on delays](Scenario::delays), which limits how often a message is
+/// late. On the cluster model (the default encoding), such a scenario is always searched by our
+/// breadth-first engine, in memory.
+#[must_use]
+pub struct Check<'a> {
+    pub(super) scenario: &'a Scenario,
+    pub(super) options: Options,
+    /// Whether the check ends after a fixed effort (`--quick`).
+    pub(super) is_quick: bool,
+    /// The properties and outcomes to check. `None` means all that the scenario lists.
+    pub(super) focus: Option<Focus>,
+    /// Sets of protocol mechanisms, such as read repair, with one bit for each mechanism. For each
+    /// set, the check seeks an example: one sequence of steps that uses all its mechanisms.
+    pub(super) examples: Vec<Marks>,
+    /// Whether the scenario is a built-in test of the protocol code. The verdicts of such a test
+    /// should come from the full model, and not from an approximation.
+    pub(super) is_test: bool,
+    /// Whether to skip the extra searches that test the verdicts again in a changed scenario: with
+    /// other owners of the key, with skewed clocks, or with late puts.
+    pub(super) keeps_placement: bool,
+    /// A limit on the states of each gap search, in place of the default. Gap searches add
+    /// behaviour that the scenario leaves out: missed heartbeats, and a restarted node's check of
+    /// its disk. A caller sets this limit if it wants only counterexamples and examples, and shows
+    /// no "holds".
+    pub(crate) brief_states: Option<u64>,
+    /// The most states for each attempt of the schedule's row `first`, which searches the full
+    /// model before any other search (`planning/rows.rs`).
+    pub(crate) most_first_states: u64,
+    encoding: Encoding,
+    engine: Option<Engine>,
+    /// Whether this check is one of many that the caller combines into one report. The check then
+    /// omits the extra searches after the verdicts, such as those that detect a vacuous verdict. It
+    /// also never rules out an outcome indirectly, by checking a property that excludes the
+    /// outcome.
+    is_part: bool,
+    /// The code that each node executes: the real protocol, or a user's changed version of it.
+    pub(crate) variant: Variant,
+    /// The properties that the user has added with `always`, `sometimes` and `eventually`.
+    #[cfg(feature = "stateright")]
+    user_goals: Vec<UserProperty>,
+    /// The folder in which a search restarts on disk if the memory is full.
+    overflow: Option<&'a Path>,
+    /// The folder for the visited states, if the search is on disk from the start.
+    disk: Option<&'a Path>,
+    /// The connection to the other workers, if the search is distributed.
+    team: Option<&'a mut dyn Team>,
+    /// Receives the counts of the search so far, and returns false to stop the check.
+    pub(super) progress: Box<dyn FnMut(&Progress) -> bool + 'a>,
+    /// The callbacks that receive results before the whole check has ended.
+    pub(super) early: Early<'a>,
+}
+
+impl<'a> Check<'a> {
+    /// A check of `scenario` with the default settings.
+    pub fn new(scenario: &'a Scenario) -> Check<'a> {
+        Check {
+            scenario,
+            options: Options::default(),
+            encoding: Encoding::default(),
+            is_quick: false,
+            focus: None,
+            examples: Vec::new(),
+            is_test: false,
+            keeps_placement: false,
+            brief_states: None,
+            most_first_states: u64::MAX,
+            engine: None,
+            is_part: false,
+            variant: Variant::default(),
+            #[cfg(feature = "stateright")]
+            user_goals: Vec::new(),
+            overflow: None,
+            disk: None,
+            team: None,
+            // The default callback never stops the check.
+            progress: Box::new(|_| true),
+            early: Early::default(),
+        }
+    }
+
+    /// Chooses the model: the cluster model, or Stateright actors.
+    pub fn encoding(self, encoding: Encoding) -> Self {
+        Check { encoding, ..self }
+    }
+
+    /// Chooses the search: ours, or Stateright's.
+    pub fn engine(self, engine: Engine) -> Self {
+        Check { engine: Some(engine), ..self }
+    }
+
+    /// Limits states, time and memory. A property that is undecided when a limit is hit is
+    /// inconclusive.
+    pub fn limits(mut self, limits: Limits) -> Self {
+        self.options.limits = limits;
+        self
+    }
+
+    /// Ends the check after a fixed effort, which is the same on every machine. An undecided
+    /// property is then inconclusive, and [`Report::cleared`] says how far it was searched without
+    /// finding a violation.
+    pub fn quick(self) -> Self {
+        Check { is_quick: true, ..self }
+    }
+
+    /// Turns the state-space reductions on or off. With [`Switch::Off`] the search explores every
+    /// possible sequence of steps, which takes many more states.
+    pub fn reductions(mut self, reductions: Switch) -> Self {
+        self.options.reductions = reductions;
+        self
+    }
+
+    /// Writes checkpoints of an in-memory search to `folder`, and resumes from a checkpoint found
+    /// there.
+    pub fn checkpoints(mut self, folder: &Path) -> Self {
+        self.options.checkpoints = Some(folder.into());
+        self
+    }
+
+    /// Sets the limits, the reductions and the checkpoint folder in one call.
+    #[doc(hidden)]
+    pub fn options(self, options: &Options) -> Self {
+        Check { options: options.clone(), ..self }
+    }
+
+    /// Checks a variant of the protocol: every node calls `handle` in place of [`Node::handle`].
+    ///
+    /// `handle` usually calls `node.handle(input)`, and changes the input, the effects or the disk.
+    /// Its result must depend only on its arguments, because the search caches that result. A
+    /// variant turns off symmetry reduction and the smaller, over-approximating model.
+    pub fn variant(
+        self,
+        handle: impl Fn(&mut Node<Disk>, Input) -> Effects + Send + Sync + 'static,
+    ) -> Self {
+        Check { variant: Variant::new(handle), ..self }
+    }
+
+    /// Adds an invariant: a condition that must be true in every state. It is checked on the model
+    /// in which the nodes are Stateright actors, with the same bounds and limits as the scenario's
+    /// own properties. You can add up to 16 invariants and goals in total. Each needs a unique name
+    /// that no built-in property or mechanism has.
+    #[cfg(feature = "stateright")]
+    pub fn always(
+        mut self,
+        name: &'static str,
+        condition: impl Fn(&Snapshot<'_>) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        // An invariant must be true in every state, while a goal needs only one state.
+        let is_goal = false;
+        self.user_goals.push(UserProperty::new(name, is_goal, condition));
+        self
+    }
+
+    /// Adds a goal: a condition that must be true in some state. It is checked like
+    /// [`Check::always`].
+    #[cfg(feature = "stateright")]
+    pub fn sometimes(
+        mut self,
+        name: &'static str,
+        condition: impl Fn(&Snapshot<'_>) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        let is_goal = true;
+        self.user_goals.push(UserProperty::new(name, is_goal, condition));
+        self
+    }
+
+    /// Adds a liveness property: a condition that must become true in every fair run, and need not
+    /// stay true. A fair run is a sequence of steps in which faults end, clients finish, messages
+    /// arrive, and timers fire. A counterexample ends in a [cycle](crate::trace::Trace::lasso).
+    /// Otherwise the condition is checked like [`Check::always`].
+    #[cfg(feature = "stateright")]
+    pub fn eventually(
+        mut self,
+        name: &'static str,
+        condition: impl Fn(&Snapshot<'_>) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        // As for an invariant, the check seeks a counterexample, and not an example.
+        let is_goal = false;
+        self.user_goals.push(UserProperty::new(name, is_goal, condition).eventually());
+        self
+    }
+
+    /// Makes this check one of many that the caller combines into one report. The check stops at
+    /// its first counterexample or example. It omits the extra searches that only add remarks to
+    /// the verdicts.
+    pub(crate) fn part_of_many(self) -> Self {
+        let properties = self.scenario.expect.iter().map(|(property, _)| *property).collect();
+        let focus = Focus { properties, has_outcomes: true, ends_at_first_run: true, past: None };
+        Check { focus: Some(focus), is_part: true, ..self }
+    }
+
+    /// Lets a search that runs out of memory restart on disk, in a new subfolder of `folder`.
+    pub fn overflow(self, folder: &'a Path) -> Self {
+        Check { overflow: Some(folder), ..self }
+    }
+
+    /// Stores the visited states on disk, in `folder`. If the folder contains an unfinished search,
+    /// that search is resumed.
+    pub fn on_disk(self, folder: &'a Path) -> Self {
+        Check { disk: Some(folder), ..self }
+    }
+
+    /// Makes this check one worker of a distributed search [on disk](Check::on_disk). A distributed
+    /// search always explores the full model, and never a smaller approximation.
+    pub fn team(self, team: &'a mut dyn Team) -> Self {
+        Check { team: Some(team), ..self }
+    }
+
+    /// Calls `progress` from time to time. The search stops if it returns false.
+    pub fn progress(self, progress: impl FnMut(&Progress) -> bool + 'a) -> Self {
+        Check { progress: Box::new(progress), ..self }
+    }
+
+    /// Calls `found` with news on a property or goal of your own, while a large scenario is still
+    /// being searched. The news is a verdict, or that the search has [found
+    /// nothing](Finding::cleared) with more late messages than before.
+    pub fn early_findings(mut self, found: impl FnMut(&Finding) + 'a) -> Self {
+        self.early.findings = Some(Box::new(found));
+        self
+    }
+
+    /// Executes the check. Fails if the scenario's cluster is invalid, if the settings conflict, or
+    /// on an I/O error; a refuted property is not an error.
+    pub fn run(mut self) -> Result<Report, CheckError> {
+        self.refuse_conflicts()?;
+        let deadline = Deadline::start(self.options.limits);
+        let checkpoints = self.options.checkpoints.take();
+        let engine = self.chosen_engine();
+        let scenario = &self.fitted();
+        let is_cluster_model = self.encoding == Encoding::Cluster;
+        let uses_default_search =
+            is_cluster_model && engine == Engine::Dynamo && self.team.is_none();
+        // Choose where the search of the full model keeps its states. If both folders are given,
+        // the search on disk takes precedence over checkpoints.
+        let storage = if !uses_default_search {
+            Storage::OtherEngine
+        } else if let Some(folder) = self.disk {
+            Storage::Spilled(folder)
+        } else if let Some(folder) = &checkpoints {
+            Storage::Kept(folder)
+        } else {
+            Storage::Memory(self.overflow)
+        };
+        // If the nodes are modelled as Stateright actors, the query needs the engine for them.
+        let actors = if is_cluster_model { None } else { Some(engine) };
+        let mut query = Query { storage, actors, ..self.query(scenario, deadline) };
+        let (property_models, outcome_models) = self.add_all_tasks(&mut query)?;
+
+        query.run(Callbacks {
+            progress: &mut self.progress,
+            // This callback searches the full model if `storage` is `OtherEngine`: as one worker of
+            // a distributed search on disk, or else with the chosen engine.
+            engine: Some(&mut |model, properties, limits, progress| {
+                if let (Some(team), Some(folder)) = (&mut self.team, self.disk) {
+                    let packed = model.packed();
+                    let spill = Spill::new(folder, &key(model, properties));
+                    let result = packed.in_team(properties, limits, &spill, *team, progress)?;
+                    Ok(packed.unpacked(result))
+                } else {
+                    Ok(search_with(engine, model, properties, limits, progress))
+                }
+            }),
+            observe: &mut |query, event| self.early.observe(query, event),
+        })?;
+        // A trace that was found for one property or outcome may decide others too, so replay each
+        // trace against them.
+        query.judge_other_runs();
+
+        let mut outcomes = Vec::new();
+        for (index, (models, claim)) in outcome_models.iter().zip(scenario.outcomes()).enumerate() {
+            let (finding, search) = query.outcome(models, Sought::Line(index))?;
+            outcomes.push(OutcomeVerdict { claim, finding, search });
+        }
+        let mut report =
+            Report { outcomes, user_goals: query.user_results(), ..query.report(&property_models) };
+        if !self.is_part {
+            // Short extra searches add remarks to the verdicts, such as that one is vacuous.
+            let varies_scenario = !self.keeps_placement;
+            let progress = &mut self.progress;
+            FollowUp { query: &query, varies_scenario, progress }.complete(&mut report);
+        }
+        Ok(report)
+    }
+
+    /// Lists all outcomes, in place of a check. An outcome is one combination of answers that the
+    /// clients can get. The list always comes from our breadth-first engine, in memory.
+    pub fn outcomes(mut self) -> Result<OutcomeList, CheckError> {
+        let deadline = Deadline::start(self.options.limits);
+        let reductions = self.options.reductions;
+        // Builds the models that seek an outcome which the scenario's `[outcomes]` does not list.
+        let models_seeking_unlisted = |scenario: &_| {
+            PlacedModels::of(scenario, &self.variant, reductions)?.seeking(Sought::Unlisted)
+        };
+        let scenario = self.fitted();
+        // This copy of the scenario will list the outcomes that are known so far.
+        let mut listing = scenario.clone().seeking(Sought::Unlisted);
+
+        // Random walks through the model find most outcomes, and each of these outcomes saves one
+        // search below. The walks stop after half of the time limit.
+        let may_sample = || reductions.is_on() && deadline.halved().met().is_none();
+        let models = models_seeking_unlisted(&listing)?.models.into_iter();
+        let mut outcomes =
+            BTreeSet::from_iter(models.flat_map(|model| sample_outcomes(&model, &may_sample)));
+
+        // Each iteration searches for one more outcome, until a search finds none.
+        loop {
+            let is_possible = true;
+            listing.set_outcomes(outcomes.iter().map(|outcome| (outcome.clone(), is_possible)));
+            let placed = models_seeking_unlisted(&listing)?;
+            let mut query = self.query(&scenario, deadline);
+            // The list of properties is empty, because these models seek only an outcome.
+            query.ask([&placed], &[]);
+            query.run(Callbacks {
+                progress: &mut self.progress,
+                engine: None,
+                observe: &mut |query, event| self.early.observe(query, event),
+            })?;
+            let (finding, mut search) = query.outcome(&placed, Sought::Unlisted)?;
+            let Some(trace) = finding.trace else {
+                // The list may still lack an outcome if the search hit a limit, or if it skipped
+                // some placements of the keys on the ring.
+                let is_complete = finding.status == Status::Unreachable && placed.missed == 0;
+                let progress = &mut self.progress;
+                FollowUp { query: &query, varies_scenario: false, progress }
+                    .complete(&mut search.report);
+                return Ok(OutcomeList { outcomes, is_complete, search });
+            };
+            let is_new = outcomes.insert(trace.outcome());
+            assert!(is_new, "it is unlisted");
+        }
+    }
+
+    /// Adds to `query` everything that the check must search for: violations of properties,
+    /// outcomes, and examples of mechanisms.
+    ///
+    /// Returns the models for the properties, and the models for each line of `[outcomes]`. Each
+    /// `PlacedModels` has one model for each placement of the keys on the ring.
+    fn add_all_tasks(
+        &mut self,
+        query: &mut Query<'_>,
+    ) -> Result<(PlacedModels, Vec<PlacedModels>), CheckError> {
+        let scenario = query.scenario;
+        // A check of the whole scenario also reports if the protocol code breaks an assumption of
+        // the checker, such as `only-merges`, even if the scenario does not list that property.
+        query.reports_premises = self.focus.is_none();
+        let focus = match self.focus.take() {
+            Some(focus) => focus,
+            None => {
+                if scenario.expect.is_empty() {
+                    // The scenario lists no property. A search for an outcome abandons each path on
+                    // which a client gets another answer, so it may never see a mechanism that the
+                    // scenario requires in `reaches`. These mechanisms get searches of their own.
+                    self.examples = each_example(scenario);
+                }
+                self.focus_on_whole_scenario(scenario)
+            }
+        };
+
+        // A saved trace fits only the scenario's own placement of the keys on the ring. Every other
+        // check gets one model for each placement.
+        let continues_trace = focus.past.is_some();
+        let placed = if continues_trace {
+            PlacedModels { models: vec![ClusterModel::new(scenario)?], missed: 0 }
+        } else {
+            PlacedModels::of(scenario, &self.variant, self.options.reductions)?
+        };
+        let mut outcome_models: Vec<PlacedModels> = Vec::new();
+        if focus.has_outcomes {
+            for index in 0..scenario.outcomes().len() {
+                outcome_models.push(placed.seeking(Sought::Line(index))?);
+            }
+        }
+        query.ask(outcome_models.iter().chain([&placed]), &focus.properties);
+
+        // A check can often rule out an outcome faster through a lemma: a property that excludes
+        // the outcome. Only an ordinary check in memory may do so. All others, such as a test of
+        // the protocol code, a saved search or another engine, search for the outcome itself.
+        let may_use_lemmas = query.takes_shortcuts
+            && matches!(query.storage, Storage::Memory(_))
+            && focus.has_outcomes
+            && !continues_trace
+            && !self.is_test
+            && !self.is_part;
+        if may_use_lemmas {
+            query.lemma_placements = Some(placed.clone());
+        }
+        for mechanisms in &self.examples {
+            query.ask_example(*mechanisms, &placed);
+        }
+        #[cfg(feature = "stateright")]
+        let placed = query.ask_user_goals(std::mem::take(&mut self.user_goals), placed)?;
+
+        // Limit the states of the gap searches, which add missed heartbeats and a restarted node's
+        // check of its disk.
+        for task in &mut query.tasks {
+            task.gap_search_states = self.brief_states.unwrap_or(THOROUGH_STATES);
+        }
+        if focus.ends_at_first_run {
+            query.aim = Aim::FirstRun;
+        }
+        if let Some(past) = focus.past {
+            query.continue_after(past);
+        }
+        Ok((placed, outcome_models))
+    }
+
+    /// Selects all outcomes of `scenario`, and all its properties that the chosen engine can check.
+    fn focus_on_whole_scenario(&self, scenario: &Scenario) -> Focus {
+        let engine = self.chosen_engine();
+        // On the cluster model, a scenario that bounds the number of late messages is always
+        // searched by our breadth-first engine, which can check every property.
+        let is_bounded = scenario.delays().is_some();
+        let mut properties = Vec::from_iter(scenario.expect.iter().map(|(property, _)| *property));
+        properties.retain(|property| is_bounded || engine.can_judge(self.encoding, *property));
+        Focus { properties, has_outcomes: true, ..Focus::default() }
+    }
+
+    /// Returns the scenario to search. A model has at most seven nodes, so a scenario for a larger
+    /// cluster keeps only the nodes that can matter. This function selects those nodes again,
+    /// because the faults or settings may have changed since the scenario was read.
+    pub(super) fn fitted(&self) -> Scenario {
+        let mut scenario = self.scenario.clone();
+        // A check that continues a saved trace must keep the nodes that the trace names.
+        let continues_trace = self.focus.as_ref().is_some_and(|focus| focus.past.is_some());
+        if !continues_trace {
+            // `refit` fails if more than seven nodes can matter. The check then goes on with the
+            // present nodes, and its verdicts warn that these do not represent the whole cluster.
+            let _ = refit(&mut scenario);
+        }
+        scenario
+    }
+
+    /// Returns a query with the options of this check, and with nothing to search for yet.
+    pub(super) fn query<'s>(&self, scenario: &'s Scenario, deadline: Deadline) -> Query<'s> {
+        Query {
+            takes_shortcuts: self.options.reductions.is_on(),
+            is_quick: self.is_quick,
+            is_test: self.is_test,
+            is_brief: self.brief_states.is_some(),
+            first_states: first_states(scenario, self.is_test).min(self.most_first_states),
+            ..Query::new(scenario, deadline)
+        }
+    }
+
+    /// Returns the engine that the caller has set, or else the default engine of the encoding.
+    fn chosen_engine(&self) -> Engine {
+        self.engine.unwrap_or(self.encoding.usual_engine())
+    }
+
+    /// Returns an error for the first combination of options that cannot work together.
+    fn refuse_conflicts(&self) -> Result<(), CheckError> {
+        let engine = self.chosen_engine();
+        let is_cluster = self.encoding == Encoding::Cluster;
+        let is_saved = self.options.checkpoints.is_some() || self.disk.is_some();
+        if is_saved && (engine != Engine::Dynamo || !is_cluster) {
+            return Err(CheckError::Unsupported(
+                "only our breadth-first engine on the cluster model can save a search",
+            ));
+        }
+        if is_saved && !self.variant.is_shipped() {
+            return Err(CheckError::Unsupported(
+                "the search of a variant cannot be saved: a later one could not tell whether the \
+                 variant is the same",
+            ));
+        }
+        if self.team.is_some() && self.disk.is_none() {
+            return Err(CheckError::Unsupported("a team needs a search on disk"));
+        }
+        if engine == Engine::DynamoDfs && !is_cluster {
+            return Err(CheckError::Unsupported(
+                "our depth-first engine does not search actors: choose Stateright's",
+            ));
+        }
+        #[cfg(feature = "stateright")]
+        if let Some(reason) = UserProperty::refusal(&self.user_goals) {
+            return Err(CheckError::Unsupported(reason));
+        }
+        let measures_memory = matches!(engine, Engine::Dynamo | Engine::DynamoDfs);
+        if self.options.limits.memory_bytes.is_some() && !measures_memory {
+            return Err(CheckError::Memory);
+        }
+        Ok(())
+    }
+}
+
+/// Searches the full cluster model for violations of `properties`, with one of Stateright's
+/// checkers or with our depth-first engine. `engine` must not be our breadth-first engine.
+fn search_with(
+    engine: Engine,
+    model: &ClusterModel,
+    properties: &[Property],
+    limits: Limits,
+    progress: &mut dyn FnMut(&Progress) -> bool,
+) -> Exploration<Action> {
+    // `Engine::order` returns a search order only for Stateright's engines.
+    #[cfg(feature = "stateright")]
+    if let Some(order) = engine.order() {
+        return actor_search::run(model.clone(), properties, order, limits, progress);
+    }
+    assert_eq!(engine, Engine::DynamoDfs);
+    model.search_depth_first(properties, limits, progress)
+}
