@@ -38,7 +38,7 @@ build() {
 
 # Runs the tests that are ignored as "slow", with these arguments for Cargo.
 slow_tests() {
-  local names known name test=(cargo test --no-fail-fast --test all --test models --test udp --test protocol --test simulator --example application --example property "$@" -- --ignored)
+  local names known name test=(cargo test --no-fail-fast --test all --test models --test udp --test transport --test protocol --test simulator --example application --example property "$@" -- --ignored)
   names=$(grep -rh --include '*.rs' -A1 '#\[ignore = "slow:' examples models src tests | sed -n 's/.*fn \([a-z0-9_]*\)(.*/\1/p')
   known=$("${test[@]}" --list) || return
   for name in ${names:?}; do

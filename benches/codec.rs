@@ -7,8 +7,8 @@ use dynamo_protocol::store::Durability;
 use dynamo_protocol::versions::{
     Actor, Dot, Epoch, Incarnation, NewVersion, Stamp, Versioning, Written,
 };
-use dynamo_server::wire::fragments::{Fragments, Limits};
-use dynamo_udp::wire::codec::{self, Frame, Header};
+use dynamo_transport::codec::{self, Frame, Header};
+use dynamo_transport::fragments::{Fragments, Limits};
 use std::time::{Duration, Instant};
 
 const LIMITS: Limits = Limits {

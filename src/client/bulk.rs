@@ -18,16 +18,16 @@
 use crate::book::{Addresses, Book};
 use crate::twins::refuse_twin;
 use crate::wire::caller::{Caller, PING_TIMEOUT};
-use crate::wire::codec::Frame;
-use crate::wire::scan::{Copies, MAX_OBJECTS, Page, Scan, Span};
-use crate::wire::seal::Secrets;
-use crate::wire::status::Digests;
 use anyhow::{Context as _, Result, bail, ensure};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::membership::{LayoutHash, Membership, Phase};
 use dynamo_protocol::ring::Ring;
 use dynamo_protocol::versions::{Object, Versioning};
-use dynamo_server::internal::Horizons;
+use dynamo_transport::codec::Frame;
+use dynamo_transport::inquiry::Horizons;
+use dynamo_transport::scan::{Copies, MAX_OBJECTS, Page, Scan, Span};
+use dynamo_transport::seal::Secrets;
+use dynamo_transport::status::Digests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -269,7 +269,7 @@ impl Bulk {
 
     /// Merges objects into the copies of all their owners, durably. If the cluster uses secrets,
     /// the client needs the members' secrets. Pass about
-    /// [`MAX_BYTES`](crate::wire::scan::MAX_BYTES) of values at a time.
+    /// [`MAX_BYTES`](dynamo_transport::scan::MAX_BYTES) of values at a time.
     ///
     /// # Errors
     /// Fails if an owner refuses or does not answer. Some of the objects may already be merged.

@@ -5,8 +5,8 @@ use super::watch::Event;
 use super::{Candidates, Client, Key, Level, distinct};
 use crate::system;
 use crate::wire::caller::PING_TIMEOUT;
-use crate::wire::codec::Frame;
-use crate::wire::status::{Digests, Status};
+use dynamo_transport::codec::Frame;
+use dynamo_transport::status::{Digests, Status};
 use std::io::Result;
 use std::net::SocketAddr;
 

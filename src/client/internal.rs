@@ -5,13 +5,13 @@ pub use crate::names::{Host, LOOK_UP_EVERY, Names, Unresolved, is_local, own_add
 pub use crate::routing::SharedTable;
 pub use crate::system::{SimulatedSystem, SimulationGuard, simulate};
 pub use crate::wire::batches::BatchSocket;
-pub use dynamo_server::internal::Horizons;
+pub use dynamo_transport::inquiry::Horizons;
 
 use crate::system;
-use crate::wire::scan::{Copies, Page, Scan, Span};
 use crate::{Bulk, Client, Secrets, distinct};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::LayoutHash;
+use dynamo_transport::scan::{Copies, Page, Scan, Span};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};

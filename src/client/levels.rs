@@ -2,7 +2,7 @@
 
 use super::{Client, Level, Quorum};
 use crate::wire::caller::PING_TIMEOUT;
-use crate::wire::status::{Digests, LEVELS};
+use dynamo_transport::status::{Digests, LEVELS};
 use std::collections::BTreeSet;
 use std::io;
 use std::net::SocketAddr;

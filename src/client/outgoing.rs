@@ -1,10 +1,10 @@
 //! Requests that a client has sent. It keeps them so that it can resend them if no answer arrives.
 
 use crate::wire::caller::Caller;
-use crate::wire::codec::Frame;
 use dynamo_protocol::ids::RequestId;
 use dynamo_protocol::message::{Operation, Request};
-use dynamo_server::internal::PutBody;
+use dynamo_transport::codec::Frame;
+use dynamo_transport::uploads::PutBody;
 use std::io::Result;
 use std::net::SocketAddr;
 

@@ -7,11 +7,11 @@
 use super::outgoing::Outgoing;
 use super::watch::{Event, Watch};
 use super::{Batch, Candidates, Client, Context, Doubt, Key, PutError, Value};
-use crate::wire::codec::Frame;
 use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::internal::PutResult;
 use dynamo_protocol::message::{Answer, Operation, Refusal, Replicas, Request};
-use dynamo_server::internal::PutBody;
+use dynamo_transport::codec::Frame;
+use dynamo_transport::uploads::PutBody;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;

@@ -7,10 +7,10 @@
 
 use crate::Candidates;
 use crate::table::Table;
-use crate::wire::status::Status;
 use dynamo_protocol::ids::Key;
 use dynamo_protocol::membership::View;
 use dynamo_protocol::ring::PreferenceList;
+use dynamo_transport::status::Status;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -168,10 +168,10 @@ impl Routing {
 mod tests {
     use super::*;
     use crate::table::{POLL_EVERY, RETRY_AFTER};
-    use crate::wire::status::Members;
     use dynamo_protocol::ids::NodeId;
     use dynamo_protocol::membership::Membership;
     use dynamo_protocol::ring::{Layout, Member, Ring, Strategy};
+    use dynamo_transport::status::Members;
 
     fn at(id: u64) -> SocketAddr {
         ([10, 2, 0, 1], 100 + id as u16).into()

@@ -12,7 +12,7 @@
 use crate::system;
 use crate::wire::{now_ms, now_us};
 use dynamo_protocol::ids::{ClientId, RequestId};
-use dynamo_server::wire::{
+use dynamo_transport::{
     MAX_SESSION_LEAD_MS, SESSION_RANDOM_BITS as RANDOM_BITS, session_started_ms,
 };
 use std::sync::LazyLock;
@@ -184,7 +184,7 @@ fn beginning_at(ms: u64) -> ClientId {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::last_session_of;
+    use dynamo_transport::last_session_of;
 
     const HOUR_MS: u64 = 60 * 60 * 1000;
 

@@ -1,7 +1,7 @@
 //! The clocks and the random numbers of a client. A test can replace them, and the network, for one
 //! thread. The unchanged [`Client`](crate::Client) then runs in simulated time.
 
-use crate::wire::codec::Datagram;
+use dynamo_transport::codec::Datagram;
 use std::cell::RefCell;
 use std::net::SocketAddr;
 use std::rc::Rc;

@@ -7,10 +7,10 @@
 //! address book of the node that sent the layout.
 
 use crate::book::Addresses;
-use crate::wire::status::Status;
 use dynamo_protocol::ids::Key;
 use dynamo_protocol::membership::{Membership, Phase, View};
 use dynamo_protocol::ring::{Layout, PreferenceList, Ring};
+use dynamo_transport::status::Status;
 use std::net::SocketAddr;
 use std::sync::{Arc, LazyLock, Mutex, PoisonError, Weak};
 use std::time::{Duration, Instant};

@@ -8,7 +8,8 @@ use crate::book::Addresses;
 use crate::wire::caller::{Caller, PING_TIMEOUT};
 use anyhow::{Result, bail};
 use dynamo_protocol::membership::Membership;
-use dynamo_server::internal::{PingFor, is_same_node};
+use dynamo_transport::alias::PingFor;
+use dynamo_transport::alias::is_same_node;
 use std::net::SocketAddr;
 
 /// Returns an error if the members' addresses lead to a twin of the cluster at `given`.
@@ -47,10 +48,10 @@ pub(super) fn refuse_twin(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::codec::Frame;
-    use crate::wire::status::{Members, Status};
     use dynamo_protocol::ids::NodeId;
     use dynamo_protocol::ring::{Layout, Member, Strategy};
+    use dynamo_transport::codec::Frame;
+    use dynamo_transport::status::{Members, Status};
     use std::sync::Arc;
     use std::time::{Duration, Instant};
 

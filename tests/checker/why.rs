@@ -8,9 +8,9 @@ use crate::support::{
 use dynamo_models::check::{Check, Status};
 use dynamo_models::scenario::Scenario;
 use dynamo_protocol::settings::{Quorum, Settings};
+use dynamo_transport::status::Digests;
 use dynamo_udp::client::{Key, Read};
 use dynamo_udp::local::Plan;
-use dynamo_udp::wire::status::Digests;
 use serde_json::Value;
 
 const RACKS: &str = "--n 3 --quorum strict --zones a,a,a,b,b,b,c,c,c";

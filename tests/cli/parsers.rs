@@ -10,7 +10,7 @@ use dynamo::trace::{TraceFile, replay_on_core};
 use dynamo_fixtures::mutate::Mutator;
 use dynamo_protocol::versions::Versioning;
 use dynamo_sample::seeds;
-use dynamo_server::wire::seal::{Role, Secret, Secrets};
+use dynamo_transport::seal::{Role, Secret, Secrets};
 use dynamo_udp::internal::ConfigFile;
 use dynamo_udp::local::Plan;
 use std::fs;

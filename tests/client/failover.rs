@@ -3,13 +3,13 @@
 
 use crate::client::redis_gateway::{Line, gateway};
 use crate::support::{Cluster, PATIENCE, Running, wait_until};
+use dynamo_client::wire::caller::Caller;
+use dynamo_client::wire::now_ms;
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
 use dynamo_protocol::message::{Answer, Operation, Request};
 use dynamo_protocol::versions::{Versioning, Written};
+use dynamo_transport::codec::Frame;
 use dynamo_udp::client::{Client, Key, PutError, Read, Value};
-use dynamo_udp::wire::caller::Caller;
-use dynamo_udp::wire::codec::Frame;
-use dynamo_udp::wire::now_ms;
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 use socket2::SockRef;
 use std::collections::BTreeSet;

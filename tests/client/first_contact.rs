@@ -2,7 +2,7 @@
 //! late.
 
 use crate::support::{Cluster, Running, patient};
-use dynamo_udp::wire::caller::PING_TIMEOUT;
+use dynamo_client::wire::caller::PING_TIMEOUT;
 use rustix::process::Signal;
 
 #[test]

@@ -2,11 +2,11 @@
 //! membership of a real cluster changes.
 
 use crate::support::{Cluster, wait_until};
+use dynamo_client::wire::caller::{Caller, PING_TIMEOUT};
 use dynamo_protocol::ids::{Key, Value};
+use dynamo_transport::codec::Frame;
+use dynamo_transport::status::Digests;
 use dynamo_udp::client::{Client, POLL_EVERY, Read};
-use dynamo_udp::wire::caller::{Caller, PING_TIMEOUT};
-use dynamo_udp::wire::codec::Frame;
-use dynamo_udp::wire::status::Digests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};

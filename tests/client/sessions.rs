@@ -1,13 +1,13 @@
 //! Tests client sessions when the clock of a client or a node is wrong.
 
 use crate::support::{Cluster, PATIENCE};
+use dynamo_client::wire::caller::Caller;
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId, Value};
 use dynamo_protocol::message::{Answer, Operation, Request};
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
+use dynamo_transport::codec::{self, Frame, HEADER_BYTES, MAX_DATAGRAM_BYTES};
 use dynamo_udp::client::{Client, PutError};
 use dynamo_udp::disk::Disk;
-use dynamo_udp::wire::caller::Caller;
-use dynamo_udp::wire::codec::{self, Frame, HEADER_BYTES, MAX_DATAGRAM_BYTES};
 use std::net::{SocketAddr, UdpSocket};
 use std::thread;
 use std::time::UNIX_EPOCH;

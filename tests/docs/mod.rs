@@ -176,10 +176,10 @@ fn every_counter_is_explained() {
     let page = fs::read_to_string(root().join("docs/formats.md")).unwrap();
     let read = |file: &Path| fs::read_to_string(file).unwrap();
     let source = root().join("src");
-    let named = ["runtime/server/counters.rs", "runtime/server/wire/codec.rs"]
-        .map(|file| read(&source.join(file)));
+    let named =
+        ["transport/counters.rs", "transport/codec.rs"].map(|file| read(&source.join(file)));
     let arms = named.iter().flat_map(|text| text.split("=> \"").skip(1));
-    let folders = ["runtime/udp", "runtime/server/node", "runtime/server/wire"]
+    let folders = ["runtime/udp", "runtime/server/node", "transport"]
         .map(|folder| fs::read_dir(source.join(folder)).unwrap());
     let files = folders.into_iter().flatten().map(|entry| entry.unwrap().path());
     let node: Vec<String> = files.filter(|path| path.is_file()).map(|path| read(&path)).collect();

@@ -4,12 +4,12 @@ pub mod bench;
 #[doc(hidden)]
 pub mod internal;
 
+use dynamo_client::wire::caller::Caller;
 use dynamo_protocol::settings::Settings;
+use dynamo_transport::status::{Digests, Members, Status};
 use dynamo_udp::client::{Bulk, Client, Key, Read, Secrets};
 use dynamo_udp::config::NodeConfig;
 use dynamo_udp::local::{self, NodeProcess, Plan, Startup};
-use dynamo_udp::wire::caller::Caller;
-use dynamo_udp::wire::status::{Digests, Members, Status};
 use internal::{command, finish};
 pub use rustix::process::Signal;
 use rustix::process::{Pid, kill_process};

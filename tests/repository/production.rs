@@ -49,7 +49,7 @@ fn a_production_node_has_no_checker_no_museum_and_no_simulator() {
 #[test]
 fn a_client_compiles_no_storage_engine() {
     let (client, node) = (packages_of("dynamo-client", &[]), packages_of("dynamo-udp", &[]));
-    for name in ["fjall", "lsm-tree", "dynamo-journal", "dynamo-udp"] {
+    for name in ["fjall", "lsm-tree", "dynamo-server", "dynamo-udp"] {
         assert!(has(&node, name), "{name}");
         assert!(!has(&client, name), "{name}");
     }

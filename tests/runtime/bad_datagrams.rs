@@ -14,8 +14,8 @@ use dynamo_protocol::store::Durability;
 use dynamo_protocol::versions::{
     Actor, Context, Dot, Epoch, Incarnation, NewVersion, Object, Stamp, Versioning, Written,
 };
+use dynamo_transport::codec::{self, Acknowledgement, Frame, HEADER_BYTES, MAX_DATAGRAM_BYTES};
 use dynamo_udp::client::Read;
-use dynamo_udp::wire::codec::{self, Acknowledgement, Frame, HEADER_BYTES, MAX_DATAGRAM_BYTES};
 use std::net::{SocketAddr, UdpSocket};
 use std::time::Duration;
 

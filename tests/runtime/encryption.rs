@@ -1,14 +1,14 @@
 //! Tests real nodes that encrypt and authenticate (seal) their datagrams. The tests that need no
-//! socket are in `src/runtime/server/wire/seal/tests.rs`.
+//! socket are in `src/transport/seal/tests.rs`.
 
 use crate::support::{Cluster, PATIENCE, patient, wait_until};
+use dynamo_client::wire::caller::Caller;
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
 use dynamo_protocol::message::{AnyLayout, Operation, Request};
-use dynamo_server::leg::Leg;
+use dynamo_transport::codec::{self, Datagram, Frame};
+use dynamo_transport::leg::Leg;
+use dynamo_transport::seal::{MAX_SEALED_BYTES, Seal};
 use dynamo_udp::client::{Client, Key, Read, Secrets, Value};
-use dynamo_udp::wire::caller::Caller;
-use dynamo_udp::wire::codec::{self, Datagram, Frame};
-use dynamo_udp::wire::seal::{MAX_SEALED_BYTES, Seal};
 use std::net::{SocketAddr, UdpSocket};
 use std::time::{Duration, Instant};
 

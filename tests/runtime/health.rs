@@ -2,7 +2,7 @@
 
 use crate::support::{Cluster, free_tcp_address, patient, wait_until};
 use dynamo_protocol::versions::Versioning;
-use dynamo_server::counters::Counters;
+use dynamo_transport::counters::Counters;
 use dynamo_udp::local::Plan;
 use serde_json::{Value, json};
 use std::fs;
@@ -62,13 +62,13 @@ fn sources(folder: &Path) -> String {
 #[test]
 fn every_counter_in_the_sources_exists_from_zero() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-    let all = sources(&root.join("runtime"));
-    let notes = fs::read_to_string(root.join("runtime/server/counters.rs")).unwrap();
+    let all = sources(&root.join("runtime")) + &sources(&root.join("transport"));
+    let notes = fs::read_to_string(root.join("transport/counters.rs")).unwrap();
     let zeros = Counters::zeros();
     for (text, before) in [(&all, ".count(\""), (&all, ".add(\""), (&notes, " => \"")] {
         for name in text.split(before).skip(1).filter_map(|rest| rest.split('"').next()) {
             let exists = name.starts_with("faults-") || zeros.iter().any(|(it, _)| it == name);
-            assert!(exists, "add {name} to OF_A_NODE in src/runtime/server/counters.rs");
+            assert!(exists, "add {name} to OF_A_NODE in src/transport/counters.rs");
         }
     }
 }

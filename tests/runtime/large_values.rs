@@ -4,9 +4,9 @@ use crate::support::{Cluster, wait_until};
 use dynamo_protocol::ids::{ClientId, Key, RequestId, Value};
 use dynamo_protocol::limits::{MAX_OBJECT_BYTES, MAX_VALUE_BYTES};
 use dynamo_protocol::message::{Operation, Request};
+use dynamo_transport::codec::{self, Frame};
 use dynamo_udp::client::{Client, PutError, Read};
 use dynamo_udp::faults::FaultConfig;
-use dynamo_udp::wire::codec::{self, Frame};
 use std::net::UdpSocket;
 
 /// Linux's default size of a socket's receive buffer (`net.core.rmem_default`), in bytes.

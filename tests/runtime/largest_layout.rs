@@ -9,8 +9,8 @@ use dynamo_protocol::message::{AnyLayout, Message};
 use dynamo_protocol::ring::{
     Layout, MAX_MEMBERS, MAX_NAME_BYTES, MAX_PARTITIONS, Member, RangeId, Strategy,
 };
-use dynamo_udp::wire::codec::{self, Frame, HEADER_BYTES, MAX_PEER_FRAME_BYTES};
-use dynamo_udp::wire::status::{Members, Status};
+use dynamo_transport::codec::{self, Frame, HEADER_BYTES, MAX_PEER_FRAME_BYTES};
+use dynamo_transport::status::{Members, Status};
 use std::sync::Arc;
 
 /// A small number of partitions. Building a layout with the maximum numbers of partitions and

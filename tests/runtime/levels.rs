@@ -4,10 +4,10 @@ use crate::support::{Cluster, patient, wait_until};
 use dynamo_protocol::message::Refusal;
 use dynamo_protocol::ring::Strategy;
 use dynamo_protocol::settings::Settings;
+use dynamo_transport::status::Digests;
 use dynamo_udp::client::{Client, Count, Key, Level, PutError, Read};
 use dynamo_udp::faults::{FaultConfig, Partition};
 use dynamo_udp::local::Plan;
-use dynamo_udp::wire::status::Digests;
 use std::thread;
 
 fn client_at(cluster: &Cluster, node: usize, level: Count) -> Client {

@@ -2,15 +2,15 @@
 //! clients, and rolling upgrades.
 
 use crate::support::{Cluster, DYNAMO, PATIENCE, Signal, free_tcp_address, patient, wait_until};
+use dynamo_client::wire::caller::Caller;
 use dynamo_protocol::ids::{ClientId, RequestId};
 use dynamo_protocol::message::{Answer, Operation, Refusal, Request};
 use dynamo_protocol::settings::Settings;
 use dynamo_server::admission::MAX_ALLOWANCE;
+use dynamo_transport::codec::Frame;
+use dynamo_transport::status::disagreements;
 use dynamo_udp::client::{Key, Read};
 use dynamo_udp::local::Plan;
-use dynamo_udp::wire::caller::Caller;
-use dynamo_udp::wire::codec::Frame;
-use dynamo_udp::wire::status::disagreements;
 use serde_json::Value;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;

@@ -3,12 +3,12 @@
 
 use crate::runtime::old_layouts::{puts, wipe};
 use crate::support::{Cluster, wait_until};
+use dynamo_client::wire::caller::Caller;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{LayoutHash, View};
 use dynamo_protocol::message::AnyLayout;
 use dynamo_protocol::settings::Settings;
-use dynamo_udp::wire::caller::Caller;
-use dynamo_udp::wire::codec::Frame;
+use dynamo_transport::codec::Frame;
 
 /// Replaces the dead member `old` by a new node. The admin commands go to the node `at`.
 fn replace(cluster: &mut Cluster, at: usize, old: &str) {

@@ -1,7 +1,7 @@
 //! Builds a copy of the workspace with all deliberate mistakes planted in its source. At run time,
 //! an environment variable enables one of the mistakes.
 
-use crate::list::{CHECK, CLIENT, CORE, Mistake, REDUCTIONS, SHELL};
+use crate::list::{CHECK, CLIENT, CORE, Mistake, REDUCTIONS, SHELL, TRANSPORT};
 use crate::weave::{Place, find, weave};
 use dynamo_models::clock::Instant;
 use std::collections::BTreeMap;
@@ -37,9 +37,9 @@ const PARTS: [&str; 9] = [
 ];
 
 /// Returns the source files in which bugs can be planted: those of the protocol core, of the node
-/// around it (the shell), of the client, and of the state-space reductions. Tests are excluded.
+/// around it (the shell), of the transport, of the client, and of the state-space reductions. Tests are excluded.
 pub(crate) fn sources(workspace: &Path) -> Vec<(String, String)> {
-    let parts = [CORE, REDUCTIONS, SHELL, CLIENT, CHECK].concat();
+    let parts = [CORE, REDUCTIONS, SHELL, TRANSPORT, CLIENT, CHECK].concat();
     let files = parts.into_iter().map(|folder| walk(&workspace.join(folder)));
     let mut sources = Vec::new();
     for file in files.flatten() {
@@ -82,6 +82,7 @@ impl Copy {
         for root in [
             "models/cluster_model/lib.rs",
             "src/runtime/server/lib.rs",
+            "src/transport/lib.rs",
             "src/client/lib.rs",
             "models/checker/lib.rs",
         ] {

@@ -5,9 +5,9 @@
 //! know where their peers really are. So [`Addresses`] are always built from a node's status, which
 //! includes that knowledge, and never from a layout alone.
 
-use crate::wire::status::Status;
 use dynamo_protocol::ids::NodeId;
-use dynamo_server::addresses::of_layouts;
+use dynamo_transport::status::Status;
+use dynamo_transport::status::of_layouts;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 

@@ -16,7 +16,7 @@ use crate::system;
 use crate::wire::caller::Caller;
 use anyhow::{Result, bail};
 use dynamo_protocol::membership::LayoutHash;
-use dynamo_server::internal::Cluster;
+use dynamo_transport::cluster::Cluster;
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -3,10 +3,10 @@
 use super::Addresses;
 use crate::system;
 use crate::wire::caller::{Caller, PING_TIMEOUT};
-use crate::wire::codec::Frame;
-use crate::wire::status::{Digests, Status};
 use dynamo_protocol::ids::NodeId;
-use dynamo_server::internal::Cluster;
+use dynamo_transport::cluster::Cluster;
+use dynamo_transport::codec::Frame;
+use dynamo_transport::status::{Digests, Status};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -11,11 +11,11 @@
 //! learnt the MTU of the path. This socket keeps that default so that such tunnels work. QUIC
 //! libraries, in contrast, turn all fragmentation off.
 
-use super::codec::MAX_DATAGRAM_BYTES;
-use super::seal::MAX_SEALED_BYTES;
 use super::socket::{Received, Socket, count_failure};
-use dynamo_server::counters::Counters;
-use dynamo_server::internal::Batching;
+use dynamo_transport::batching::Batching;
+use dynamo_transport::codec::MAX_DATAGRAM_BYTES;
+use dynamo_transport::counters::Counters;
+use dynamo_transport::seal::MAX_SEALED_BYTES;
 use mio::net::UdpSocket;
 use nix::libc::{in_addr, in_pktinfo, in6_addr, in6_pktinfo};
 use nix::sys::socket::{

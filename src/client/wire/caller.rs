@@ -1,16 +1,18 @@
 //! The sockets of a client: sends requests to nodes, and waits for the answers.
 
 use super::batches::{BatchSocket, MIN_WAIT};
-use super::codec::{Frame, Refused};
-use super::seal::{Seal, Secrets};
 use super::socket::Received;
-use super::status::{Digests, Status};
 use crate::system;
 use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::membership::{Command, LayoutHash, View};
 use dynamo_protocol::message::{Answer, Request};
-use dynamo_server::internal::{self, Notice, PingFor, PutBody};
-use dynamo_server::wire::endpoint::{Endpoint, QUEUE_BYTES};
+use dynamo_transport::alias::PingFor;
+use dynamo_transport::codec::{Frame, Refused};
+use dynamo_transport::endpoint::{Endpoint, QUEUE_BYTES};
+use dynamo_transport::notice::Notice;
+use dynamo_transport::seal::{Seal, Secrets};
+use dynamo_transport::status::{Digests, Status};
+use dynamo_transport::uploads::PutBody;
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::io::Errno;
 use smallvec::SmallVec;
@@ -218,7 +220,7 @@ impl Caller {
     ) -> Result<()> {
         self.has_just_sent = false;
         let now = self.uptime();
-        queued(internal::queue_put(&mut self.endpoint, node, id, body, now))
+        queued(self.endpoint.queue_put(node, id, body, now))
     }
 
     /// Addresses all puts that are queued for `address` from now on to the alias `node`. A node
@@ -230,15 +232,15 @@ impl Caller {
     /// Binds this caller to `cluster`, so that it talks only to that cluster's nodes. With `None`,
     /// it binds to the first cluster that answers.
     pub(crate) fn keep_to(&mut self, cluster: Option<LayoutHash>) {
-        internal::bind(&mut self.endpoint, cluster);
+        self.endpoint.bind(cluster);
     }
 
     pub(crate) fn cluster(&self) -> Option<LayoutHash> {
-        internal::cluster(&self.endpoint)
+        self.endpoint.cluster()
     }
 
     pub(crate) fn is_foreign(&self, node: SocketAddr) -> bool {
-        internal::is_foreign(&self.endpoint, node)
+        self.endpoint.is_foreign(node)
     }
 
     pub(crate) fn has_transfer_with(&self, node: SocketAddr) -> bool {
@@ -390,7 +392,7 @@ impl Caller {
                 continue;
             };
             let (_, socket) = &mut self.sockets[index];
-            let batching = internal::last_batching(&self.endpoint);
+            let batching = self.endpoint.batching;
             socket.queue(datagram.to, None, &datagram.bytes, batching, &mut self.endpoint.counters);
         }
         for (_, socket) in &mut self.sockets {

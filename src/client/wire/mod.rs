@@ -1,11 +1,8 @@
-//! The wire format ([`dynamo_server::wire`]), the client's socket, and the helpers that need the
-//! system clock or name resolution.
+//! The client's socket, and the helpers that need the system clock or name resolution.
 
 pub(crate) mod batches;
 pub mod caller;
 pub mod socket;
-
-pub use dynamo_server::wire::{codec, last_session_of, scan, seal, status};
 
 use crate::names::{Host, no_address};
 use crate::system;

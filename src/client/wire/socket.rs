@@ -3,9 +3,9 @@
 //! An IPv6 socket reports IPv4 peers with IPv4-mapped addresses. This module converts them, so
 //! callers always use plain IPv4 addresses.
 
-use dynamo_server::counters::Counters;
-use dynamo_server::wire::codec::Datagram;
-use dynamo_server::wire::seal::MAX_SEALED_BYTES;
+use dynamo_transport::codec::Datagram;
+use dynamo_transport::counters::Counters;
+use dynamo_transport::seal::MAX_SEALED_BYTES;
 use mio::net::UdpSocket;
 use std::io::{ErrorKind, Result};
 use std::net::{IpAddr, SocketAddr, SocketAddrV6};

@@ -11,8 +11,8 @@
 //! not override the methods that fix this order.
 
 use crate::node::{Now, Shell};
-use crate::wire::codec::Datagram;
 use dynamo_protocol::store::Store;
+use dynamo_transport::codec::Datagram;
 
 /// The state of a commit when [`Driver::commit`] returns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,69 +3,28 @@
 pub use crate::admin::catch_up::AskPages;
 pub use crate::node::examine::name_cluster;
 pub use crate::node::hosts::{listen, resolve_host};
-pub use crate::round_trip::RoundTrip;
 pub use crate::sources::Sources;
-pub use crate::wire::alias::{PingFor, is_same_node};
-pub use crate::wire::batching::Batching;
-pub use crate::wire::cluster::Cluster;
-pub use crate::wire::inquiry::Horizons;
-pub use crate::wire::notice::Notice;
-pub use crate::wire::uploads::PutBody;
 
 use crate::admin::survey::Survey;
 use crate::file::BadFile;
 use crate::log::{Generation, Log, Opened, files::Files};
-use crate::wire::codec::{self, Frame, Header, Refused};
-use crate::wire::endpoint::Endpoint;
-use crate::wire::status::Status;
-use dynamo_protocol::ids::{NodeId, RequestId};
-use dynamo_protocol::membership::LayoutHash;
+use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::settings::BadSetting;
 use dynamo_protocol::store::{Record, RecordKey};
 use dynamo_protocol::versions::Versioning;
+use dynamo_transport::batching::Batching;
+use dynamo_transport::codec::{self, Frame, Header, Refused};
+use dynamo_transport::status::Status;
 use serde::de::DeserializeOwned;
 use std::io;
 use std::net::SocketAddr;
 use std::ops::Bound;
 use std::path::Path;
-use std::time::Duration;
-
-/// Makes the endpoint talk only to the cluster with the id `cluster`. With `None`, the endpoint
-/// keeps to the first cluster that answers.
-pub fn bind(endpoint: &mut Endpoint, cluster: Option<LayoutHash>) {
-    endpoint.bind(cluster);
-}
-
-pub fn cluster(endpoint: &Endpoint) -> Option<LayoutHash> {
-    endpoint.cluster()
-}
-
-/// Whether the last answer from `address` came from a node of a different cluster.
-pub fn is_foreign(endpoint: &Endpoint, address: SocketAddr) -> bool {
-    endpoint.is_foreign(address)
-}
-
-/// Returns whether the socket may send the last datagram from [`Endpoint::next`] in one batch with
-/// other datagrams.
-pub fn last_batching(endpoint: &Endpoint) -> Batching {
-    endpoint.batching
-}
 
 /// Returns whether the socket may send the last datagram from [`crate::Shell::next_datagram`] in
 /// one batch with other datagrams.
 pub fn last_batching_of_node(shell: &crate::Shell) -> Batching {
     shell.endpoint.batching
-}
-
-/// Like [`Endpoint::queue`], for a put that is already encoded.
-pub fn queue_put(
-    endpoint: &mut Endpoint,
-    to: SocketAddr,
-    id: RequestId,
-    body: &PutBody,
-    now: Duration,
-) -> Option<Refused> {
-    endpoint.queue_put(to, id, body, now)
 }
 
 /// Decodes the frames of an unfragmented datagram. Skips the cluster id (stamp), if the datagram

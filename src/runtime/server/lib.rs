@@ -7,20 +7,16 @@
 //! |---|---|
 //! | `node` | the node, and one iteration of its event loop |
 //! | `driver` | the order of an iteration: inputs, timers, commit, send |
-//! | `wire` | frames, datagrams, and what waits to be sent |
 //! | `addresses`, `names` | which address belongs to which member; names for ids |
 //! | `sources` | which of a machine's addresses a datagram is sent from |
 //! | `delays`, `timers` | how long the core's delays are, and which timers run |
-//! | `round_trip` | when an answer is late |
 //! | `gossip` | when to gossip, and with which peer |
 //! | `admission` | which requests are refused under load, and how long bulk work waits |
-//! | `counters`, `metrics` | counts of the core's events; all metrics for Prometheus |
+//! | `metrics` | all metrics for Prometheus |
 //! | `admin` | what an operator concludes from the status of all nodes |
 //! | `log` | the store: an append-only log |
 //! | `trees` | a store whose Merkle trees are in memory |
-//! | `leg` | the four legs of a request, each of which can have its own latency |
 //! | `cluster`, `file` | the table `[cluster]`, and files that contain it |
-//! | `moment` | points in time |
 #![warn(missing_docs)]
 
 #[doc(hidden)]
@@ -32,8 +28,6 @@ pub mod admission;
 #[doc(hidden)]
 pub mod cluster;
 #[doc(hidden)]
-pub mod counters;
-#[doc(hidden)]
 pub mod delays;
 #[doc(hidden)]
 pub mod driver;
@@ -44,25 +38,17 @@ pub mod gossip;
 #[doc(hidden)]
 pub mod internal;
 #[doc(hidden)]
-pub mod leg;
-#[doc(hidden)]
 pub mod log;
 #[doc(hidden)]
 pub mod metrics;
-#[doc(hidden)]
-pub mod moment;
 mod names;
 #[doc(hidden)]
 pub mod node;
-mod recent;
-mod round_trip;
 mod sources;
 #[doc(hidden)]
 pub mod timers;
 #[doc(hidden)]
 pub mod trees;
-#[doc(hidden)]
-pub mod wire;
 
 #[doc(hidden)]
 pub use node::Shell;

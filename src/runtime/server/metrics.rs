@@ -1,8 +1,8 @@
 //! Records the latencies of a node's answers, and formats all its metrics for Prometheus.
 
-use crate::counters::Counters;
 use crate::log::Usage;
 use dynamo_protocol::message::Answer;
+use dynamo_transport::counters::Counters;
 use std::fmt::{Display, Write as _};
 use std::time::Duration;
 

@@ -8,8 +8,8 @@
 use anyhow::{Result, anyhow, ensure};
 use dynamo_latency::{Delay, Draws, Latency, stream};
 use dynamo_protocol::ids::NodeId;
-use dynamo_server::counters::Counters;
-use dynamo_server::leg::Leg;
+use dynamo_transport::counters::Counters;
+use dynamo_transport::leg::Leg;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use rand_xoshiro::Xoshiro256PlusPlus;

@@ -12,13 +12,13 @@
 use super::config::{JoinerConfig, NodeConfig};
 use super::host_names::UNRESOLVED;
 use super::recording::RecordedDisk;
-use super::wire::caller::{Caller, PING_TIMEOUT};
-use super::wire::seal::Secrets;
-use super::wire::status::{Digests, Members};
 use dynamo_client::internal::{Host, LOOK_UP_EVERY, choose_address};
+use dynamo_client::wire::caller::{Caller, PING_TIMEOUT};
 use dynamo_protocol::membership::{LayoutHash, Membership};
 use dynamo_server::Shell;
 use dynamo_server::internal::resolve_host;
+use dynamo_transport::seal::Secrets;
+use dynamo_transport::status::{Digests, Members};
 use mio::Waker;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

@@ -12,7 +12,7 @@
 //! | [`disk`], `files`, `format`, `room` | the store: its log on a disk, its format, free space |
 //! | `watermark` | notices a store that is older than what the node has acknowledged |
 //! | `migrate`, `replace` | replace the store of an earlier version, or a damaged one |
-//! | `socket`, `wire` | sockets of nodes and clients |
+//! | `socket` | the node's socket |
 //! | `config_file`, `host_names`, `hosts` | resolve the host names of the configuration file, at the start and again |
 //! | `recording` | the journal of the node's inputs, for `dynamo audit` |
 //! | [`client`] | the client library (the crate `dynamo-client`) |
@@ -51,8 +51,6 @@ mod stop;
 mod watermark;
 
 pub use dynamo_client as client;
-#[doc(hidden)]
-pub use dynamo_client::wire;
 pub use probe::Probe;
 pub use server::Server;
 pub use stop::Stopper;

@@ -4,7 +4,7 @@
 use super::config::NodeConfig;
 use super::disk::Disk;
 use super::files::create_private;
-use crate::wire::now_us;
+use dynamo_client::wire::now_us;
 use dynamo_journal::files::Files;
 use dynamo_journal::format::Header;
 use dynamo_journal::recorder::{self, Recorder};

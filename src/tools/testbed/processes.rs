@@ -2,10 +2,10 @@
 //! restarted.
 
 use anyhow::{Context, Result, bail, ensure};
+use dynamo_client::wire::caller::Caller;
+use dynamo_transport::status::{Digests, Status};
 use dynamo_udp::config::NodeConfig;
 use dynamo_udp::local::{self, NodeProcess, Plan, START_TIMEOUT, Startup};
-use dynamo_udp::wire::caller::Caller;
-use dynamo_udp::wire::status::{Digests, Status};
 use rustix::process::Signal;
 use std::fs::{self, File};
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};

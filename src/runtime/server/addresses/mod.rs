@@ -52,7 +52,6 @@ pub(crate) use own::Socket;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{LayoutHash, Membership, Step, View};
 use dynamo_protocol::message::{AnyLayout, Message};
-use dynamo_protocol::ring::Layout;
 use entry::Entry;
 use layouts::{Layouts, Listed, address_in};
 use own::Own;
@@ -386,15 +385,4 @@ impl AddressBook {
         }
         places
     }
-}
-
-/// All addresses of each member of `layouts`. Ignores texts that are not addresses.
-pub fn of_layouts<'a>(
-    layouts: impl IntoIterator<Item = &'a Layout>,
-) -> BTreeMap<NodeId, BTreeSet<SocketAddr>> {
-    let mut all: BTreeMap<NodeId, BTreeSet<SocketAddr>> = BTreeMap::new();
-    for member in layouts.into_iter().flat_map(Layout::members) {
-        all.entry(member.id).or_default().extend(member.address.parse::<SocketAddr>());
-    }
-    all
 }

@@ -1,4 +1,5 @@
 use super::*;
+use dynamo_protocol::ring::Layout;
 use dynamo_protocol::ring::{Member, Strategy};
 use std::sync::Arc;
 

@@ -14,13 +14,13 @@
 //! **The check ends even under load.** The search visits each subtree or old key once, and later
 //! puts do not change the versions that it waits for.
 
-use crate::wire::inquiry::{Excerpt, Horizons, Inquiry};
-use crate::wire::scan::{MAX_OBJECTS, Page, Scan};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::membership::{Membership, View};
 use dynamo_protocol::merkle::{Hash, Path, TreeNode};
 use dynamo_protocol::ring::{RangeId, Ring};
 use dynamo_protocol::versions::Object;
+use dynamo_transport::inquiry::{Excerpt, Horizons, Inquiry};
+use dynamo_transport::scan::{MAX_OBJECTS, Page, Scan};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The search for differing keys pauses while this many keys are waiting for an owner to catch up.

@@ -1,10 +1,10 @@
 //! Finds the members whose full disks would block a layout change. A node with a full disk fetches
 //! no data and accepts no hints, so the change would wait for it.
 
-use crate::wire::status::Status;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::Membership;
 use dynamo_protocol::ring::{Layout, Ring};
+use dynamo_transport::status::Status;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The status of each member that answers.

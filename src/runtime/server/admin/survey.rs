@@ -7,11 +7,11 @@
 //! keys between the rounds, which gives the same guarantee.
 
 use super::catch_up::{AskPages, CatchUp};
-use crate::wire::cluster::Cluster;
-use crate::wire::status::{Members, Status, disagreements};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{LayoutHash, Membership};
 use dynamo_protocol::ring::{RangeId, Ring};
+use dynamo_transport::cluster::Cluster;
+use dynamo_transport::status::{Members, Status, disagreements};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -210,8 +210,8 @@ pub fn suspects(status: &Status) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::status::DISK_FULL;
     use dynamo_protocol::merkle::Hash;
+    use dynamo_transport::status::DISK_FULL;
 
     /// Builds the answers of two nodes that share two ranges. The first node reports hash 0 for
     /// both. The second reports `hashes`, and `change` then edits its status.

@@ -10,16 +10,16 @@
 //! because replicas send whole objects.
 
 use super::key_hash;
-use crate::recent::RecentBytes;
-use crate::wire::codec::MAX_PIECE_BYTES;
 use dynamo_protocol::ids::RequestId;
 use dynamo_protocol::message::{Answer, Operation, Request};
+use dynamo_transport::codec::MAX_PIECE_BYTES;
+use dynamo_transport::recent::RecentBytes;
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::time::Duration;
 
 /// The longest time that a request waits for admission. It must be well below
-/// [`MAX_AGE`](crate::wire::transfers::MAX_AGE), after which the client gives up its transfer.
+/// [`MAX_AGE`](dynamo_transport::transfers::MAX_AGE), after which the client gives up its transfer.
 const MAX_WAIT: Duration = Duration::from_secs(1);
 
 /// The interval at which an otherwise idle node checks its waiting requests.

@@ -9,11 +9,11 @@
 //! again.
 
 use super::Shell;
-use crate::wire::alias::{INTRODUCTION, PingFor, alias_of, is_same_node};
-use crate::wire::codec::Frame;
 use dynamo_protocol::config::DurabilityMode;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::store::{Record, RecordKey};
+use dynamo_transport::alias::{INTRODUCTION, PingFor, alias_of, is_same_node};
+use dynamo_transport::codec::Frame;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;

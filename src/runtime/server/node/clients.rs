@@ -8,12 +8,12 @@ use super::reach::Shortfall;
 use super::repeats::Asker;
 use crate::admission::large::{Queued, is_large};
 use crate::admission::{Waiting, key_hash};
-use crate::wire::codec::{Frame, Refused};
-use crate::wire::uploads::Upload;
-use crate::wire::{MAX_SESSION_LEAD_MS, last_session_of, session_started_ms};
 use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::RequestId;
 use dynamo_protocol::message::{Answer, Message, Operation, Refusal, Request, SameLayout};
+use dynamo_transport::codec::{Frame, Refused};
+use dynamo_transport::uploads::Upload;
+use dynamo_transport::{MAX_SESSION_LEAD_MS, last_session_of, session_started_ms};
 use std::net::SocketAddr;
 
 impl Shell {

@@ -10,8 +10,8 @@
 //! The core gets only `Input::Suspect`, which the checked model allows at any time.
 
 use super::Shell;
-use crate::wire::codec::Frame;
 use dynamo_protocol::ids::NodeId;
+use dynamo_transport::codec::Frame;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -3,13 +3,13 @@
 use super::{Shell, hosts};
 use crate::addresses::NOWHERE;
 use crate::names::{debugged, named};
-use crate::wire::codec::Frame;
-use crate::wire::name_of;
 use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, CommandError, Membership, Step, plan};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::{LayoutError, Member};
+use dynamo_transport::codec::Frame;
+use dynamo_transport::name_of;
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -8,8 +8,8 @@
 use super::Shell;
 use super::inflow::Partners;
 use crate::admission::MIN_PAUSE;
-use crate::wire::codec::Frame;
 use dynamo_protocol::message::{Message, SameLayout};
+use dynamo_transport::codec::Frame;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -18,9 +18,9 @@
 
 use super::Shell;
 use super::distances::Distances;
-use crate::wire::codec::Frame;
 use dynamo_protocol::door::{Input, Timer};
 use dynamo_protocol::ids::NodeId;
+use dynamo_transport::codec::Frame;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 

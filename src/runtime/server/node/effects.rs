@@ -3,12 +3,12 @@
 
 use super::Shell;
 use super::bulk::Era;
-use crate::counters;
 use crate::names::debugged;
-use crate::wire::codec::Frame;
 use dynamo_protocol::door::{Delay, Effect, Effects, Ignored, Input, Note, Timer};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
+use dynamo_transport::codec::Frame;
+use dynamo_transport::counters;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::Rng as _;
 use std::collections::{BTreeMap, BTreeSet};

@@ -4,18 +4,18 @@
 use super::Shell;
 use super::bulk::{CENSUS, name_after};
 use crate::metrics::Metrics;
-use crate::wire::cluster::CLUSTER_NAME;
-use crate::wire::codec::Frame;
-use crate::wire::status::{
-    CUT_OFF, DISK_FULL, DOTTED, DROPS, Digests, FOUNDING_QUORUMS, INDEXING, LEVELS, Members,
-    REFILLS_ALL, RIVAL, STORE_ID, Status, UNCONFIRMED, VOUCHED, moved_to,
-};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::merkle::{self, Hash};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::RangeId;
 use dynamo_protocol::store::{Missing, Record, RecordKey};
 use dynamo_protocol::versions::Versioning;
+use dynamo_transport::cluster::CLUSTER_NAME;
+use dynamo_transport::codec::Frame;
+use dynamo_transport::status::{
+    CUT_OFF, DISK_FULL, DOTTED, DROPS, Digests, FOUNDING_QUORUMS, INDEXING, LEVELS, Members,
+    REFILLS_ALL, RIVAL, STORE_ID, Status, UNCONFIRMED, VOUCHED, moved_to,
+};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 

@@ -12,11 +12,11 @@
 //! present layout, the extra gossip skips the founders that are members and answer.
 
 use super::Shell;
-use crate::wire::codec::Frame;
 use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, LayoutHash, View};
 use dynamo_protocol::message::{AnyLayout, Message};
+use dynamo_transport::codec::Frame;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;

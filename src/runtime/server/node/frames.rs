@@ -4,12 +4,12 @@
 use super::Shell;
 use super::closing::FAREWELL;
 use super::repeats::Asker;
-use crate::wire::alias::INTRODUCTION;
-use crate::wire::codec::Frame;
 use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::View;
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
+use dynamo_transport::alias::INTRODUCTION;
+use dynamo_transport::codec::Frame;
 use std::net::SocketAddr;
 
 /// The maximum number of frames that wait to start background work. If one more arrives, the oldest

@@ -3,8 +3,8 @@
 
 use super::Shell;
 use crate::addresses::{AddressBook, Socket};
-use crate::wire::endpoint::Endpoint;
 use dynamo_protocol::ids::NodeId;
+use dynamo_transport::endpoint::Endpoint;
 use std::net::{IpAddr, SocketAddr};
 
 impl Shell {

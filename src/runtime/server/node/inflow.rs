@@ -12,10 +12,10 @@
 
 use super::Shell;
 use crate::admission::large::is_large;
-use crate::wire::traffic::{is_repair, large_background};
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{Message, SameLayout};
+use dynamo_transport::traffic::{is_repair, large_background};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;

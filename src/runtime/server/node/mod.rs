@@ -45,14 +45,10 @@ mod senders;
 
 use crate::addresses::AddressBook;
 use crate::admission::{Admission, Waiting};
-use crate::counters::Counters;
 use crate::delays::{Delays, Lengths};
 use crate::gossip::{GossipClock, Pace};
 use crate::metrics::Requests;
 use crate::timers::Timers;
-use crate::wire::codec::{Datagram, Frame};
-use crate::wire::endpoint::Endpoint;
-use crate::wire::seal::{Seal, Secrets};
 use aliases::Aliases;
 use commands::Answers;
 use comparisons::Comparisons;
@@ -65,6 +61,10 @@ use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::Member;
 use dynamo_protocol::store::Store;
 use dynamo_protocol::versions::{Epoch, Stamp};
+use dynamo_transport::codec::{Datagram, Frame};
+use dynamo_transport::counters::Counters;
+use dynamo_transport::endpoint::Endpoint;
+use dynamo_transport::seal::{Seal, Secrets};
 use effects::{Observed, chance};
 use examine::{Examinations, Examined};
 use founders::Founders;
@@ -200,7 +200,7 @@ impl<S: Store> Shell<S> {
         let timeout = Duration::from_millis(lengths.request_timeout_ms);
         let detector = Detector::new(timeout, random.next_u64(), now.at);
         endpoint.uploads = Some(Vec::new());
-        endpoint.limit_delays(&lengths, config.settings().reap);
+        endpoint.limit_delays(lengths.request_timeout_ms, lengths.reap_ms, config.settings().reap);
         let mut shell = Shell {
             me,
             config,

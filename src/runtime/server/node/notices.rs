@@ -3,9 +3,9 @@
 //! node.
 
 use super::Shell;
-use crate::wire::notice::Notice;
-use crate::wire::session_started_ms;
 use dynamo_protocol::ids::ClientId;
+use dynamo_transport::notice::Notice;
+use dynamo_transport::session_started_ms;
 use std::net::SocketAddr;
 use std::time::Duration;
 

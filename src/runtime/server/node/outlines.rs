@@ -9,7 +9,6 @@
 //! The receiver delays an outline while it is fetching the same page from another member.
 
 use super::Shell;
-use crate::wire::codec::{Frame, Outline};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::internal::expects_in_page;
 use dynamo_protocol::limits::{MAX_PAGE_BYTES, MAX_PAGE_RECORDS};
@@ -18,6 +17,7 @@ use dynamo_protocol::merkle::Hash;
 use dynamo_protocol::message::{Message, SameLayout};
 use dynamo_protocol::store::{Record, RecordKey};
 use dynamo_protocol::versions::Object;
+use dynamo_transport::codec::{Frame, Outline};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;

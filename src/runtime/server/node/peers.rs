@@ -2,10 +2,10 @@
 
 use super::Shell;
 use super::closing::FAREWELL;
-use crate::wire::codec::Frame;
 use dynamo_protocol::door::{Delay, Effect, Input, Note, Timer};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{Message, SameLayout};
+use dynamo_transport::codec::Frame;
 use rand_xoshiro::rand_core::Rng as _;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

@@ -13,13 +13,13 @@
 
 use super::Shell;
 use crate::delays::Lengths;
-use crate::round_trip::RoundTrip;
-use crate::wire::alias::INTRODUCTION;
-use crate::wire::codec::{self, Frame};
-use crate::wire::traffic::value_bytes;
 use dynamo_protocol::door::{Input, Timer};
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
+use dynamo_transport::alias::INTRODUCTION;
+use dynamo_transport::codec::{self, Frame};
+use dynamo_transport::round_trip::RoundTrip;
+use dynamo_transport::traffic::value_bytes;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -1,10 +1,10 @@
 //! Compares the nodes that a local cluster has started with its current members.
 
 use super::LocalCluster;
-use crate::wire::caller::{Caller, PING_TIMEOUT};
-use crate::wire::status::Digests;
 use anyhow::Result;
+use dynamo_client::wire::caller::{Caller, PING_TIMEOUT};
 use dynamo_protocol::membership::Membership;
+use dynamo_transport::status::Digests;
 use std::net::SocketAddr;
 
 /// Says which of the node processes that a local cluster has started are members of the newest

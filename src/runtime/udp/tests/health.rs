@@ -9,7 +9,7 @@ use dynamo_protocol::settings::Settings;
 use dynamo_protocol::versions::Incarnation;
 use dynamo_server::Shell;
 use dynamo_server::node::Now;
-use dynamo_server::wire::codec::{self, Frame};
+use dynamo_transport::codec::{self, Frame};
 use dynamo_udp::disk::Disk;
 use dynamo_udp::local::Plan;
 use rand_xoshiro::rand_core::SeedableRng;

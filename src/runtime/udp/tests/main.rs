@@ -1,10 +1,7 @@
-//! Tests of what the node sends and receives.
+//! Tests of a node with its socket and its data folder.
 
 mod aliases;
-mod changing_links;
-mod codec;
 mod damage;
 mod health;
 mod released;
-mod transfers;
 mod turns;

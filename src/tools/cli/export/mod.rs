@@ -10,9 +10,9 @@ pub(crate) use line::Bytes;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use dynamo_protocol::versions::{Object, Versioning};
+use dynamo_transport::scan::{MAX_BYTES, MAX_OBJECTS};
 use dynamo_udp::client::internal::{Horizons, called_by, scan_within};
 use dynamo_udp::client::{Bulk, Key, Span};
-use dynamo_udp::wire::scan::{MAX_BYTES, MAX_OBJECTS};
 use line::{Entry, Head, Line};
 use reader::Text;
 use std::io::BufRead;

@@ -4,7 +4,7 @@
 use super::line::Line;
 use anyhow::{Context as _, Result, bail, ensure};
 use dynamo_protocol::limits::MAX_VALUE_BYTES;
-use dynamo_udp::wire::codec::MAX_PEER_FRAME_BYTES;
+use dynamo_transport::codec::MAX_PEER_FRAME_BYTES;
 use std::io::{BufRead, Read as _};
 
 /// The maximum length of a line, in bytes. It is enough for the largest object that nodes can send,

@@ -3,12 +3,12 @@
 use super::tell;
 use crate::settings::SettingFlags;
 use anyhow::{Context, Result, bail};
+use dynamo_client::wire::caller::{Caller, PING_TIMEOUT};
 use dynamo_protocol::ring::Replication;
 use dynamo_protocol::settings::Settings;
+use dynamo_transport::status::Digests;
 use dynamo_udp::internal::start_restored;
 use dynamo_udp::local::{Event, LocalCluster, Plan, Roll, START_TIMEOUT};
-use dynamo_udp::wire::caller::{Caller, PING_TIMEOUT};
-use dynamo_udp::wire::status::Digests;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{ExitCode, ExitStatus};

@@ -3,7 +3,7 @@
 use dynamo_protocol::ids::Key;
 use dynamo_protocol::level::{Count, Level};
 use dynamo_protocol::ring::Ring;
-use dynamo_udp::wire::status::Status;
+use dynamo_transport::status::Status;
 
 #[derive(clap::Args)]
 pub(super) struct ReadLevel {

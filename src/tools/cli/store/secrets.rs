@@ -2,7 +2,7 @@
 
 use super::say;
 use anyhow::{Context as _, Result, ensure};
-use dynamo_udp::wire::seal::{MAX_LIVE, Role, Secret, Secrets};
+use dynamo_transport::seal::{MAX_LIVE, Role, Secret, Secrets};
 use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};

@@ -6,7 +6,7 @@ pub use dynamo_latency::Latency;
 pub use dynamo_properties::Property;
 use dynamo_server::cluster::ClusterTable;
 use dynamo_server::delays::Lengths;
-use dynamo_server::wire::endpoint::QUEUE_BYTES;
+use dynamo_transport::endpoint::QUEUE_BYTES;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 

@@ -9,8 +9,8 @@ use dynamo_properties::long::{Begun, Write};
 use dynamo_protocol::ids::{ClientId, RequestId};
 use dynamo_protocol::message::Answer;
 use dynamo_protocol::versions::Context;
-use dynamo_server::wire::endpoint::{Endpoint, QUEUE_BYTES};
-use dynamo_server::wire::seal::{Role, Seal};
+use dynamo_transport::endpoint::{Endpoint, QUEUE_BYTES};
+use dynamo_transport::seal::{Role, Seal};
 use std::collections::BTreeMap;
 use std::ops::Range;
 

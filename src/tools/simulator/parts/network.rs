@@ -9,7 +9,7 @@ use crate::parts::bandwidth::Bandwidth;
 use crate::parts::places::Place;
 use anyhow::Result;
 use dynamo_latency::{Draws, Latency};
-use dynamo_server::leg::Leg;
+use dynamo_transport::leg::Leg;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
 #[derive(Clone, Debug)]

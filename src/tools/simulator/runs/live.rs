@@ -14,7 +14,7 @@ use dynamo_protocol::membership::{Membership, Step};
 use dynamo_protocol::message::{Answer, Operation};
 use dynamo_protocol::ring::Ring;
 use dynamo_protocol::versions::Object;
-use dynamo_server::leg::Leg;
+use dynamo_transport::leg::Leg;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

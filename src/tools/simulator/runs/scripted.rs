@@ -15,7 +15,7 @@ use dynamo_protocol::config::Config;
 use dynamo_protocol::ids::{NodeId, RequestId, Value};
 use dynamo_protocol::message::{Answer, Operation, Request};
 use dynamo_protocol::versions::{Context, Versioning};
-use dynamo_server::wire::codec::Frame;
+use dynamo_transport::codec::Frame;
 
 /// The key of all requests. The history checker knows it as key number 0.
 pub const KEY: &str = "k0";

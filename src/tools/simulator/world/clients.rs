@@ -11,7 +11,7 @@ use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::internal::PutResult;
 use dynamo_protocol::message::{Answer, Operation, Replicas, Request};
 use dynamo_protocol::versions::Context;
-use dynamo_server::wire::codec::Frame;
+use dynamo_transport::codec::Frame;
 
 /// The minimum time between two requests of a client: one microsecond. If requests take no time and
 /// there is no pause, simulated time would never advance.

@@ -5,8 +5,8 @@ use crate::parts::places::{NO_CLIENT, Place};
 use crate::world::{Happening, World};
 use dynamo_protocol::ids::{Key, RequestId};
 use dynamo_protocol::message::{Operation, Request};
-use dynamo_server::internal::Notice;
-use dynamo_server::wire::codec::{Datagram, Frame};
+use dynamo_transport::codec::{Datagram, Frame};
+use dynamo_transport::notice::Notice;
 use std::net::SocketAddr;
 
 impl World {

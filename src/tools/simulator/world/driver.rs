@@ -7,7 +7,7 @@ use crate::world::host::Host;
 use dynamo_server::Shell;
 use dynamo_server::driver::{Commit, Driver};
 use dynamo_server::node::Now;
-use dynamo_server::wire::codec::Datagram;
+use dynamo_transport::codec::Datagram;
 use std::convert::Infallible;
 use std::net::SocketAddr;
 

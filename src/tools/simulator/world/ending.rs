@@ -10,8 +10,8 @@ use crate::parts::places::Place;
 use crate::world::World;
 use crate::world::host::Host;
 use dynamo_server::admin::survey::{Round, Survey};
-use dynamo_server::wire::status::Digests;
-use dynamo_server::wire::transfers::MAX_AGE;
+use dynamo_transport::status::Digests;
+use dynamo_transport::transfers::MAX_AGE;
 
 /// Interval between two checks of the cluster, in milliseconds.
 const LOOK_EVERY_MS: f64 = 250.0;

@@ -14,8 +14,8 @@ use dynamo_protocol::versions::Incarnation;
 use dynamo_server::Shell;
 use dynamo_server::node::About;
 use dynamo_server::trees::WithTrees;
-use dynamo_server::wire::last_session_of;
-use dynamo_server::wire::seal::Role;
+use dynamo_transport::last_session_of;
+use dynamo_transport::seal::Role;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use std::collections::VecDeque;
 

@@ -6,7 +6,7 @@ use crate::processes::{Processes, examine};
 use anyhow::Result;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::ring::{Layout, Replication};
-use dynamo_udp::wire::status::{Digests, Members};
+use dynamo_transport::status::{Digests, Members};
 use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;

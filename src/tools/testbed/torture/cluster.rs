@@ -2,6 +2,7 @@
 //! nodes start within milliseconds, so a test can try thousands of damaged disks.
 
 use anyhow::{Result, anyhow};
+use dynamo_client::wire::now_ms;
 use dynamo_latency::stream;
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::Input;
@@ -14,14 +15,14 @@ use dynamo_protocol::versions::Incarnation;
 use dynamo_server::Shell;
 use dynamo_server::driver::{Commit, Driver as _, InMemory};
 use dynamo_server::node::Now;
-use dynamo_server::wire::codec::Datagram;
-use dynamo_server::wire::endpoint::{Endpoint, QUEUE_BYTES};
+use dynamo_transport::codec::Datagram;
+use dynamo_transport::codec::Frame;
+use dynamo_transport::endpoint::{Endpoint, QUEUE_BYTES};
+use dynamo_transport::last_session_of;
 use dynamo_udp::config::NodeConfig;
 use dynamo_udp::disk::DiskError;
 use dynamo_udp::local::Plan;
 use dynamo_udp::start::{RecordedDisk, start};
-use dynamo_udp::wire::codec::Frame;
-use dynamo_udp::wire::{last_session_of, now_ms};
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -3,7 +3,7 @@
 
 use crate::processes::examine;
 use anyhow::Result;
-use dynamo_udp::wire::status::{Digests, Status, disagreements};
+use dynamo_transport::status::{Digests, Status, disagreements};
 use serde::Serialize;
 use std::fmt;
 use std::net::SocketAddr;

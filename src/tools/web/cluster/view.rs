@@ -8,7 +8,7 @@ use crate::Query;
 use crate::form::Control::{Choice, Text};
 use crate::form::Field;
 use dynamo_protocol::ids::Key;
-use dynamo_server::leg::Leg;
+use dynamo_transport::leg::Leg;
 use maud::{Markup, html};
 use std::f64::consts::TAU;
 

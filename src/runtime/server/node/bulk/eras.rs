@@ -30,10 +30,10 @@
 //! replaced. **A new mechanism that moves a copy must end the era at the receiver.**
 
 use super::Shell;
-use crate::wire::inquiry::Horizon;
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::membership::LayoutHash;
 use dynamo_protocol::store::{RecordKey, Store};
+use dynamo_transport::inquiry::Horizon;
 use rand_xoshiro::rand_core::Rng as _;
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::Bound::{Excluded, Unbounded};

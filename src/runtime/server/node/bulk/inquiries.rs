@@ -2,13 +2,13 @@
 //! (`wire/inquiry.rs`). Each answer reads only a limited number of records and bytes.
 
 use super::Shell;
-use crate::wire::inquiry::{Excerpt, Inquiry};
-use crate::wire::scan::{MAX_BYTES, MAX_OBJECTS};
 use dynamo_protocol::ids::{Key, NodeId, Value};
 use dynamo_protocol::merkle::{self, Hash, Path, TreeNode};
 use dynamo_protocol::ring::RangeId;
 use dynamo_protocol::store::{Record, RecordKey};
 use dynamo_protocol::versions::Object;
+use dynamo_transport::inquiry::{Excerpt, Inquiry};
+use dynamo_transport::scan::{MAX_BYTES, MAX_OBJECTS};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum number of keys that the node examines for one page of object hashes.

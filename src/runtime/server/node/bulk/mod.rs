@@ -8,8 +8,6 @@ mod tests;
 pub(super) use eras::{CENSUS, Era, name_after};
 
 use super::Shell;
-use crate::wire::inquiry::Inquiry;
-use crate::wire::scan::{Copies, MAX_OBJECTS, Page, Scan, Span};
 use dynamo_protocol::config::DurabilityMode;
 use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::{Key, NodeId};
@@ -18,6 +16,8 @@ use dynamo_protocol::membership::{Phase, View};
 use dynamo_protocol::message::Refusal;
 use dynamo_protocol::store::{Missing, Record, RecordKey, first_from};
 use dynamo_protocol::versions::Object;
+use dynamo_transport::inquiry::Inquiry;
+use dynamo_transport::scan::{Copies, MAX_OBJECTS, Page, Scan, Span};
 
 impl Shell {
     pub(super) fn page(&mut self, scan: &Scan) -> Page {

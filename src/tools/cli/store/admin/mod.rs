@@ -11,12 +11,12 @@ use super::connect::{Found, NOBODY, NODES, Sealing, TIMEOUT_MS, Wanted, host, mi
 use super::{fail, is_closed_output, say};
 use anyhow::{Context, Result, anyhow, ensure};
 use clap::Subcommand;
+use dynamo_client::wire::caller::PING_TIMEOUT;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, LayoutHash, Step};
 use dynamo_protocol::ring::Member;
+use dynamo_transport::status::{Digests, Members, Status};
 use dynamo_udp::client::internal::{Answers, Host, Names, ask_until};
-use dynamo_udp::wire::caller::PING_TIMEOUT;
-use dynamo_udp::wire::status::{Digests, Members, Status};
 use serde_json::Value;
 use std::fmt::Display;
 use std::net::SocketAddr;

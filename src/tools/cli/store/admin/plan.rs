@@ -10,7 +10,7 @@ use anyhow::{Result, bail};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, LayoutHash, Stage};
 use dynamo_protocol::ring::{Layout, Member, Replication, Ring};
-use dynamo_udp::wire::status::{Digests, Members, Status};
+use dynamo_transport::status::{Digests, Members, Status};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::ExitCode;

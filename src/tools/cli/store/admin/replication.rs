@@ -5,7 +5,7 @@ use super::change::planned_layout;
 use anyhow::{Context, Result, bail};
 use dynamo_protocol::membership::Step;
 use dynamo_protocol::ring::{Layout, Member, Replication};
-use dynamo_udp::wire::status::{Digests, Members};
+use dynamo_transport::status::{Digests, Members};
 use std::process::ExitCode;
 
 #[derive(clap::Args)]

@@ -9,7 +9,7 @@ use dynamo_protocol::membership::Membership;
 use dynamo_protocol::ring::{Layout, Replication, Ring};
 use dynamo_protocol::settings::Settings;
 use dynamo_server::admin::room::{Statuses, full_in_change, full_in_plan};
-use dynamo_udp::wire::status::{Digests, Members, Status};
+use dynamo_transport::status::{Digests, Members, Status};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -10,7 +10,7 @@ use anyhow::Result;
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::membership::LayoutHash;
 use dynamo_protocol::ring::{Member, Ring};
-use dynamo_udp::wire::status::{Digests, Members, Status};
+use dynamo_transport::status::{Digests, Members, Status};
 use serde_json::{Value, json};
 use std::process::ExitCode;
 

@@ -5,8 +5,8 @@ use super::Admin;
 use super::plan::LOOK_EVERY;
 use crate::tell;
 use anyhow::{Result, bail};
+use dynamo_transport::status::{Members, Status};
 use dynamo_udp::client::internal::{Addresses, ask_until};
-use dynamo_udp::wire::status::{Members, Status};
 use std::thread::sleep;
 use std::time::Instant;
 

@@ -4,10 +4,10 @@
 
 use super::{NODES, Sealing};
 use anyhow::{Context as _, Result};
+use dynamo_client::wire::caller::PING_TIMEOUT;
 use dynamo_protocol::membership::LayoutHash;
 use dynamo_udp::client::internal::{self, Answers, Book, Host, Names};
 use dynamo_udp::client::{Bulk, Client};
-use dynamo_udp::wire::caller::PING_TIMEOUT;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 

@@ -1,9 +1,9 @@
 //! Requests a node's status, which can take long: the node may have to count its hints or read all
 //! its objects. The request therefore keeps waiting as long as the node answers pings.
 
-use dynamo_udp::wire::caller::{Caller, PING_TIMEOUT};
-use dynamo_udp::wire::codec::Frame;
-use dynamo_udp::wire::status::{Digests, Status};
+use dynamo_client::wire::caller::{Caller, PING_TIMEOUT};
+use dynamo_transport::codec::Frame;
+use dynamo_transport::status::{Digests, Status};
 use std::io::Result;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};

@@ -14,10 +14,10 @@ use dynamo_server::delays::Lengths;
 use dynamo_server::driver::{Commit, Driver as _, InMemory};
 use dynamo_server::gossip::Pace;
 use dynamo_server::node::{About, Now};
-use dynamo_server::wire::codec::{Datagram, Frame};
-use dynamo_server::wire::endpoint::{Endpoint, QUEUE_BYTES};
-use dynamo_server::wire::seal::{Role, Seal, Secret, Secrets};
 use dynamo_server::{Shell, internal};
+use dynamo_transport::codec::{Datagram, Frame};
+use dynamo_transport::endpoint::{Endpoint, QUEUE_BYTES};
+use dynamo_transport::seal::{Role, Seal, Secret, Secrets};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{Rng as _, SeedableRng as _};
 use std::collections::BTreeMap;
@@ -152,7 +152,7 @@ impl Network {
     /// cluster.
     pub(super) fn connect(&mut self, machine: usize) {
         let client = self.add_client(Some(self.machines[machine].side));
-        internal::bind(&mut self.clients[client].endpoint, None);
+        self.clients[client].endpoint.bind(None);
         for nonce in 0..8 {
             self.clients[client].endpoint.queue(
                 self.machines[machine].address,

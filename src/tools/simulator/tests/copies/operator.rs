@@ -9,8 +9,8 @@ use dynamo_protocol::membership::{Command, LayoutHash, Step, plan};
 use dynamo_protocol::message::{Answer, Operation, Request};
 use dynamo_protocol::ring::Layout;
 use dynamo_server::admin::survey::{Round, Survey};
-use dynamo_server::wire::codec::Frame;
-use dynamo_server::wire::status::{Digests, Members, Status};
+use dynamo_transport::codec::Frame;
+use dynamo_transport::status::{Digests, Members, Status};
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 

@@ -3,7 +3,7 @@
 
 use super::network::{Flight, Network, Side};
 use dynamo_client::internal::SimulatedSystem;
-use dynamo_server::wire::codec::Datagram;
+use dynamo_transport::codec::Datagram;
 use rand_xoshiro::rand_core::Rng as _;
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;

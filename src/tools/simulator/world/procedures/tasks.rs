@@ -12,7 +12,7 @@ use dynamo_protocol::door::Input;
 use dynamo_protocol::membership::{Command, Step, plan};
 use dynamo_server::admin::room::{Statuses, full_in_change, full_in_plan};
 use dynamo_server::admin::survey::Survey;
-use dynamo_server::wire::status::Digests;
+use dynamo_transport::status::Digests;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
