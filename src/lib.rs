@@ -32,8 +32,7 @@
 //! | talk to real nodes | [`client`] |
 //! | read or drive the protocol itself | [`protocol`] |
 //!
-//! `docs/stateright.md` and `examples/` in the repository show more. The other modules are parts of
-//! the command `dynamo`.
+//! `docs/stateright.md` and `examples/` in the repository show more.
 
 pub use dynamo_protocol as protocol;
 pub use dynamo_udp::client;
@@ -48,14 +47,6 @@ pub use {
     dynamo_models::{check, cluster_model as model, scenario, stateright as actor, trace, why},
     dynamo_simulator as sim,
 };
-
-#[doc(hidden)]
-pub use dynamo_plot::balance;
-#[cfg(feature = "lab")]
-#[doc(hidden)]
-pub use dynamo_testbed::{histories, measure, processes, replay, report, torture};
-#[doc(hidden)]
-pub use {dynamo_cli as cli, dynamo_cli::bench, dynamo_cli::contexts, dynamo_cli::export};
 
 /// Asserts at compile time that a production build contains none of the deliberate bugs of the
 /// museum. If the assertion fails, another package in the same build has enabled the feature

@@ -6,5 +6,5 @@ use dynamo_allocator as _;
 fn main() -> std::process::ExitCode {
     #[cfg(feature = "lab")]
     dynamo_engine::internal::RELEASE_MEMORY.get_or_init(|| dynamo_allocator::internal::release);
-    dynamo::cli::main()
+    dynamo_cli::main()
 }

@@ -25,7 +25,7 @@ static MACHINE: RwLock<()> = RwLock::new(());
 fn main() {
     let arguments = Arguments::from_args();
     let has_browser = chromium::installed().is_some();
-    let is_thorough = dynamo_sample::is_thorough();
+    let is_thorough = dynamo_fixtures::sample::is_thorough();
     let can_be_offline = is_thorough && has_browser && has_target();
     if !has_browser {
         eprintln!("There is no Chromium on PATH: the tests of the page are ignored.");

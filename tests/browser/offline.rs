@@ -46,7 +46,8 @@ fn verdicts(page: &mut Page, root: &Path) {
     let golden = fs::read_to_string(root.join("models/tests/golden/suite.txt")).unwrap();
     let golden: BTreeMap<&str, &str> =
         golden.lines().skip(1).filter_map(|line| line.split_once(": ")).collect();
-    let is_asked = |counts: &str| states(counts) <= MOST_STATES || dynamo_sample::is_whole();
+    let is_asked =
+        |counts: &str| states(counts) <= MOST_STATES || dynamo_fixtures::sample::is_whole();
     let asked: Vec<_> = golden.into_iter().filter(|(_, counts)| is_asked(counts)).collect();
     assert!(asked.len() >= 70, "the golden file is there");
     for (name, expected) in asked {

@@ -170,7 +170,9 @@ fn no_reduction_changes_the_outcomes_and_their_runs_replay() {
             Check::new(&scenario).reductions(Switch::Off).limits(limits).outcomes().unwrap();
         whole.is_complete.then_some((scenario, whole.outcomes))
     });
-    for (mut scenario, whole) in small.take(if dynamo_sample::is_thorough() { 130 } else { 10 }) {
+    for (mut scenario, whole) in
+        small.take(if dynamo_fixtures::sample::is_thorough() { 130 } else { 10 })
+    {
         let (list, text) = (Check::new(&scenario).outcomes().unwrap(), scenario.to_toml());
         assert!(list.is_complete && list.outcomes == whole && !whole.is_empty(), "{text}");
         assert_eq!(Scenario::parse(&text, "it").unwrap(), scenario);

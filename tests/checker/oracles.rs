@@ -370,7 +370,7 @@ fn the_history_agrees_with_the_model() {
     let mut compared = Compared::default();
     // Compare every fourth scenario and those of known bugs. If `THOROUGH` is set, as in
     // `.ci/thorough`, compare all scenarios.
-    let (stride, enough) = if dynamo_sample::is_thorough() { (1, 10) } else { (4, 0) };
+    let (stride, enough) = if dynamo_fixtures::sample::is_thorough() { (1, 10) } else { (4, 0) };
     let is_taken =
         |(index, (name, _)): &(usize, (String, _))| index % stride == 0 || name.ends_with("broken");
     for (_, (name, scenario)) in worlds().into_iter().enumerate().filter(is_taken) {

@@ -249,7 +249,7 @@ fn a_nodes_file_is_asked_about_the_loss_of_a_zone() {
         assert_eq!(verdicts(&json(&flags)["zones"]), expected, "{zones}");
         // Check the largest cluster only in thorough runs, because it takes longer than all the
         // others together.
-        if zones.len() > 10 && !dynamo_sample::is_thorough() {
+        if zones.len() > 10 && !dynamo_fixtures::sample::is_thorough() {
             continue;
         }
         let asked = "--property durable-f --property available-writes --property available-reads";

@@ -4,12 +4,12 @@
 
 use crate::support::{Cluster, dynamo, dynamo_in, out, patient, root};
 use dynamo::Scenario;
-use dynamo::export::Import;
-use dynamo::histories::{Assumed, History};
 use dynamo::trace::{TraceFile, replay_on_core};
+use dynamo_cli::export::Import;
 use dynamo_fixtures::mutate::Mutator;
+use dynamo_fixtures::sample::seeds;
 use dynamo_protocol::versions::Versioning;
-use dynamo_sample::seeds;
+use dynamo_testbed::histories::{Assumed, History};
 use dynamo_transport::seal::{Role, Secret, Secrets};
 use dynamo_udp::internal::ConfigFile;
 use dynamo_udp::local::Plan;
@@ -129,7 +129,7 @@ fn mutate_checkpoint(mutator: &mut Mutator, file: &[u8]) -> Vec<u8> {
 }
 
 fn mutate_journal(mutator: &mut Mutator, file: &[u8]) -> Vec<u8> {
-    let (mut frames, mut at) = (Vec::new(), dynamo_journal::format::MAGIC.len());
+    let (mut frames, mut at) = (Vec::new(), dynamo_udp::journal::format::MAGIC.len());
     while let Some(length) = file[at..].first_chunk() {
         let end = at + 12 + u32::from_le_bytes(*length) as usize;
         frames.push((std::mem::replace(&mut at, end), end));

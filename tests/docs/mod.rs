@@ -29,7 +29,7 @@ mod reader;
 mod reference;
 
 use crate::support::root;
-use dynamo::report::topics::TOPICS;
+use dynamo_cli::report::topics::TOPICS;
 use dynamo_models::scenario::{Expectation, Mechanism, Property, Scenario, Tier};
 use dynamo_protocol::settings::SETTINGS;
 use page::{blocks, shows, without_numbers};

@@ -60,7 +60,7 @@ impl Reader {
             if block.language != "console" || block.mark("not compared: ").is_some() {
                 continue;
             }
-            if block.mark("slow").is_some() && !dynamo_sample::is_thorough() {
+            if block.mark("slow").is_some() && !dynamo_fixtures::sample::is_thorough() {
                 // The test harness hides the output of `eprintln!` if the test passes.
                 let notice = format!("{name}: a slow command is skipped; THOROUGH=1 runs it.\n");
                 io::stderr().write_all(notice.as_bytes()).unwrap();

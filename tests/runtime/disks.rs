@@ -2,12 +2,12 @@
 #![cfg(feature = "lab")]
 
 use crate::support::{Cluster, Signal, wait_until};
-use dynamo::torture::{DiskReport, torture_disks};
 use dynamo_protocol::ids::{Key, Value};
 use dynamo_protocol::message::Refusal;
 use dynamo_protocol::settings::{DurabilityMode, Settings};
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store as _};
 use dynamo_protocol::versions::Versioning;
+use dynamo_testbed::torture::{DiskReport, torture_disks};
 use dynamo_udp::client::{Client, PutError, Read};
 use dynamo_udp::config::NodeConfig;
 use dynamo_udp::faults::FaultConfig;

@@ -4,8 +4,8 @@
 #![cfg(feature = "lab")]
 
 use crate::support::{Cluster, DYNAMO, refused};
-use dynamo::replay::{Venue, replay};
 use dynamo::{Check, Scenario};
+use dynamo_testbed::replay::{Venue, replay};
 use std::fs;
 
 #[test]

@@ -2,13 +2,13 @@
 #![cfg(feature = "lab")]
 
 use crate::support::{Cluster, Signal, free_address, key, wait_until};
-use dynamo::torture::judge::{Outcome, Seen, Write, judge};
-use dynamo::torture::siblings;
 use dynamo_protocol::ids::{Key, Value};
 use dynamo_protocol::membership::{LayoutHash, Stage};
 use dynamo_protocol::message::Refusal;
 use dynamo_protocol::ring::Strategy;
 use dynamo_protocol::settings::{Quorum, Settings};
+use dynamo_testbed::torture::judge::{Outcome, Seen, Write, judge};
+use dynamo_testbed::torture::siblings;
 use dynamo_transport::status::{Digests, disagreements};
 use dynamo_udp::client::{Client, ClientError, PutError, Read};
 use dynamo_udp::config::MemberConfig;

@@ -2,9 +2,6 @@
 #![cfg(feature = "lab")]
 
 use crate::support::{Cluster, command};
-use dynamo_journal::files::Files;
-use dynamo_journal::format::Header;
-use dynamo_journal::recorder::{self, Recorder};
 use dynamo_models::cluster_model::Disk;
 use dynamo_protocol::config::{Config, DurabilityMode};
 use dynamo_protocol::door::{Ambient, Input, Start};
@@ -18,6 +15,9 @@ use dynamo_protocol::versions::Incarnation;
 use dynamo_udp::client::Read;
 use dynamo_udp::disk::Sabotage;
 use dynamo_udp::faults::FaultConfig;
+use dynamo_udp::journal::files::Files;
+use dynamo_udp::journal::format::Header;
+use dynamo_udp::journal::recorder::{self, Recorder};
 use dynamo_udp::local::Plan;
 use serde_json::Value as Json;
 use std::fs;

@@ -31,7 +31,7 @@ fn regular(folder: &Path) -> String {
 /// node's clock had been ahead by that much.
 fn skewed(segment: &[u8], micros: i64) -> Vec<u8> {
     let mut bytes = segment.to_vec();
-    let (mut rest, mut frames) = (&mut bytes[dynamo_journal::format::MAGIC.len()..], 0);
+    let (mut rest, mut frames) = (&mut bytes[dynamo_udp::journal::format::MAGIC.len()..], 0);
     while let Some((head, tail)) = rest.split_first_chunk_mut::<12>() {
         let content;
         (content, rest) =

@@ -2,8 +2,8 @@
 //! does.
 #![cfg(feature = "lab")]
 
-use dynamo::measure::{Options, Report, run};
 use dynamo_latency::{Delay, Latency};
+use dynamo_testbed::measure::{Options, Report, run};
 use serde_json::Value;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};

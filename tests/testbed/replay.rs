@@ -3,11 +3,13 @@
 
 #![cfg(feature = "lab")]
 
-use dynamo::replay::{Venue, replay, stage::follow, udp::Cluster};
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::Scenario;
 use dynamo_models::trace::{Trace, TraceFile, replay_on_core};
 use dynamo_protocol::ids::NodeId;
+use dynamo_testbed::replay::stage::follow;
+use dynamo_testbed::replay::udp::Cluster;
+use dynamo_testbed::replay::{Venue, replay};
 use dynamo_udp::disk::Sabotage;
 use std::path::Path;
 use std::process::Command;

@@ -2,9 +2,9 @@
 //! fails. Also tests that this check can detect a loss.
 #![cfg(feature = "lab")]
 
-use dynamo::torture::plan::Options;
-use dynamo::torture::{Report, run};
 use dynamo_protocol::settings::ReadRepair;
+use dynamo_testbed::torture::plan::Options;
+use dynamo_testbed::torture::{Report, run};
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 use std::sync::atomic::AtomicBool;

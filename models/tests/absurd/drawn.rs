@@ -1,10 +1,10 @@
 //! Draws small scenarios. Some absurd store must break each `holds` or `never` that is not marked as empty.
 
 use super::{TABLE, has_run};
+use dynamo_fixtures::sample::internal::Draft;
 use dynamo_models::check::{Check, Report, Status};
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::Limits;
-use dynamo_sample::internal::Draft;
 
 /// Draws a scenario that asks for all usual properties and for one outcome. Returns it with its text.
 fn scenario(seed: u64) -> Option<(Scenario, String)> {

@@ -16,7 +16,7 @@ fn stays_split(policy: &str) -> bool {
     let rest = format!("{members} [faults] disk-losses=1 {policy}");
     // Run the get first, except in a thorough test. If the get may start at any moment, the search
     // has 3 million states.
-    let setup = if dynamo_sample::is_thorough() { "" } else { "setup=['call_0']" };
+    let setup = if dynamo_fixtures::sample::is_thorough() { "" } else { "setup=['call_0']" };
     let cluster = "nodes=3 n=2 r=1 w=2 read-repair='off' partitions=4";
     let scenario = scenario(setup, cluster, "get a@0", &rest);
     let model = model_for(&scenario, Some(Converges)).unwrap().packed();

@@ -1,7 +1,7 @@
 //! Draws small scenarios with varied settings, faults and goals.
 
+use dynamo_fixtures::sample::internal::Draft;
 use dynamo_models::scenario::Scenario;
-use dynamo_sample::internal::Draft;
 
 const FAULTS: &str = "crashes=0 crashes=1 crashes=1,lasting='on' crashes=1,restored-disks='on' \
     disk-losses=1 drops=1 drops=2 duplicates=1 timeouts=1 partitions=1 partitions=1,lasting='on' \

@@ -27,11 +27,11 @@ mod text;
 mod writes;
 
 use crate::{all_up_to, analyses::museum, enough, thinned};
+use dynamo_fixtures::sample::is_thorough;
 use dynamo_models::check::Check;
 use dynamo_models::check::internal::{conclusions, with_other_owners};
 use dynamo_models::scenario::{Expectation, Property, Scenario};
 use dynamo_models::search::Limits;
-use dynamo_sample::is_thorough;
 use fields::{Checked, word};
 use run::Run;
 use serde_json::Value;

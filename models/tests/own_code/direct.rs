@@ -6,6 +6,7 @@
 //! checker, and uses none of the checker's shortcuts or reductions.
 
 use super::drawn::{Call, Drawn, Seen};
+use dynamo_fixtures::sample::is_thorough;
 use dynamo_models::application::{Application, Failed, Store};
 use dynamo_models::check::internal::needs_stale_read;
 use dynamo_models::check::{Check, Status};
@@ -17,7 +18,6 @@ use dynamo_protocol::ids::{ClientId, NodeId, RequestId, Value};
 use dynamo_protocol::message::{Answer, Operation, Request};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::versions::{Context, Epoch, Stamp};
-use dynamo_sample::is_thorough;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 /// The results of a run are hashed into this many classes. Each name in `CONDITIONS` is an

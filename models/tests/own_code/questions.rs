@@ -1,9 +1,9 @@
 //! Checks ten small applications, such as counters and carts, whose correct verdicts are easy to
 //! derive by hand. Two of them take seconds, and run only with `THOROUGH=1`.
 
+use dynamo_fixtures::sample::is_thorough;
 use dynamo_models::application::{Application, Failed, Store};
 use dynamo_models::check::Status::{self, Holds, Refuted};
-use dynamo_sample::is_thorough;
 use std::collections::BTreeSet;
 
 type Count = Result<usize, Failed>;

@@ -3,8 +3,8 @@
 
 use super::drawn::{Drawn, Seen};
 use dynamo_client::Client;
+use dynamo_fixtures::sample::is_thorough;
 use dynamo_models::application::internal::met_on_ideal_store;
-use dynamo_sample::is_thorough;
 use dynamo_simulator::internal::{LibraryCluster, NodeFault};
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -106,7 +106,7 @@ fn run(model: &ClusterModel, seed: u64, value: fn(u64) -> String) -> Vec<String>
 fn ignores_values(versioning: &str, variant: Variant) -> bool {
     let cluster = format!("nodes = 4, n = 3, r = 2, w = 2, versioning = '{versioning}'");
     let model = ClusterModel::varied(&crate::scenario(&cluster, "get k", ""), variant).unwrap();
-    (0..if dynamo_sample::is_thorough() { 200 } else { 5 }).all(|seed| {
+    (0..if dynamo_fixtures::sample::is_thorough() { 200 } else { 5 }).all(|seed| {
         let [first, others @ ..] = VALUES.map(|value| run(&model, seed, value));
         assert!(first.len() > STEPS as usize);
         others.iter().all(|other| *other == first)

@@ -1,9 +1,9 @@
 //! Seeded random scenarios, most of them small enough for the unreduced search.
 
+use dynamo_fixtures::sample::internal::Draft;
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::internal::Down;
 use dynamo_models::scenario::{Fault, Property, Scenario};
-use dynamo_sample::internal::Draft;
 
 fn parsed(draft: &Draft) -> Scenario {
     Scenario::parse(&draft.text(), "drawn").unwrap_or_else(|error| panic!("{error}"))

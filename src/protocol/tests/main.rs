@@ -16,7 +16,7 @@ use proptest::prelude::ProptestConfig;
 /// Returns how many cases a slow property test runs: `all` if the environment variable `WHOLE` is
 /// set, otherwise a quarter of `all`.
 fn sample(all: u32) -> u32 {
-    if dynamo_sample::is_whole() { all } else { all / 4 }
+    if dynamo_fixtures::sample::is_whole() { all } else { all / 4 }
 }
 
 /// The configuration of the property tests. Failing inputs are printed but not saved to a file,

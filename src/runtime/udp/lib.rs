@@ -14,7 +14,7 @@
 //! | `migrate`, `replace` | replace the store of an earlier version, or a damaged one |
 //! | `socket` | the node's socket |
 //! | `config_file`, `host_names`, `hosts` | resolve the host names of the configuration file, at the start and again |
-//! | `recording` | the journal of the node's inputs, for `dynamo audit` |
+//! | [`journal`], `recording` | the journal of the node's inputs, for `dynamo audit`: its format and re-execution; how the node writes it |
 //! | [`client`] | the client library (the crate `dynamo-client`) |
 //! | [`config`], `local` | the configuration file; a cluster of child processes on one machine |
 //! | [`faults`], `carrier` | injected packet loss and latency, for tests |
@@ -33,6 +33,7 @@ mod founding;
 mod gather;
 mod host_names;
 mod hosts;
+pub mod journal;
 #[doc(hidden)]
 pub mod local;
 mod lock;

@@ -4,10 +4,10 @@
 use super::config::NodeConfig;
 use super::disk::Disk;
 use super::files::create_private;
+use crate::journal::files::Files;
+use crate::journal::format::Header;
+use crate::journal::recorder::{self, Recorder};
 use dynamo_client::wire::now_us;
-use dynamo_journal::files::Files;
-use dynamo_journal::format::Header;
-use dynamo_journal::recorder::{self, Recorder};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::node::Node;
 use dynamo_server::trees::WithTrees;

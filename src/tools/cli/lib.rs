@@ -8,11 +8,17 @@ pub mod bench;
 mod completions;
 #[doc(hidden)]
 pub mod contexts;
+#[cfg(feature = "lab")]
+mod experiments;
 #[doc(hidden)]
 pub mod export;
 mod help;
 #[cfg(feature = "lab")]
 mod lab;
+mod plot;
+#[cfg(feature = "lab")]
+#[doc(hidden)]
+pub mod report;
 mod settings;
 mod signals;
 mod spelling;

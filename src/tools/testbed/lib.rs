@@ -12,14 +12,11 @@
 //! | `measure` | measures latency and staleness on real nodes |
 //! | `playground` | the real cluster behind the web page |
 //! | `processes` | starts and stops nodes as child processes |
-//! | `report`, `experiments` | write the generated pages of `reports/` |
 
 #![warn(missing_docs)]
 
 #[allow(missing_docs, reason = "only `internal` exports it")]
 mod audit;
-#[doc(hidden)]
-pub mod experiments;
 #[doc(hidden)]
 pub mod histories;
 mod incident;
@@ -31,8 +28,6 @@ pub mod playground;
 pub mod processes;
 #[doc(hidden)]
 pub mod replay;
-#[doc(hidden)]
-pub mod report;
 #[doc(hidden)]
 pub mod torture;
 

@@ -2,12 +2,12 @@
 //! reservation must survive the scenarios of `dynamo promises`, and every other form.
 
 use super::{node_file, with_input};
+use dynamo_fixtures::sample::internal::Draft;
+use dynamo_fixtures::sample::{is_thorough, is_whole};
 use dynamo_models::analyses::promises::{Promise, counterexample, smallest};
 use dynamo_models::scenario::{Cluster, Faults, Scenario};
 use dynamo_models::search::{Limits, Threads};
 use dynamo_models::trace::Found;
-use dynamo_sample::internal::Draft;
-use dynamo_sample::{is_thorough, is_whole};
 use serde_json::Value;
 use std::collections::BTreeMap;
 

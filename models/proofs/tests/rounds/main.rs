@@ -73,8 +73,8 @@ fn fixed_plans(loads: &'static [Load]) -> impl Iterator<Item = Plan> {
 
 #[test]
 fn the_core_follows_the_model() {
-    let sample = if dynamo_sample::is_thorough() { 200 } else { 50 };
-    let cases = if dynamo_sample::is_whole() { 1_000 } else { sample };
+    let sample = if dynamo_fixtures::sample::is_thorough() { 200 } else { 50 };
+    let cases = if dynamo_fixtures::sample::is_whole() { 1_000 } else { sample };
     let mut runner =
         TestRunner::new(Config { cases, failure_persistence: None, ..Config::default() });
     let follows = |plan: Plan| plan.run(Core::shipped()).map_err(TestCaseError::fail);

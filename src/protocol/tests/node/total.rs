@@ -109,7 +109,7 @@ fn finish(host: &mut Host) {
 }
 
 proptest! {
-    #![proptest_config(cases(if dynamo_sample::is_thorough() { 1500 } else { 400 }))]
+    #![proptest_config(cases(if sample::is_thorough() { 1500 } else { 400 }))]
 
     #[test]
     fn any_sequence_of_inputs_is_survived_and_repeatable(

@@ -155,7 +155,7 @@ impl Shell {
     /// Sends a gossip message to `address`, which shows the receiver this node's layout version.
     ///
     /// The message does not come from the core, so the sender's journal does not record it.
-    /// `src/runtime/journal/join.rs` recognises it by `done: false` and `asks: false`, so keep these
+    /// `src/runtime/udp/journal/join.rs` recognises it by `done: false` and `asks: false`, so keep these
     /// values.
     pub(super) fn show_view(&mut self, address: SocketAddr) {
         let Some(known) = self.node.membership() else { return };

@@ -1,7 +1,7 @@
 //! The errors of a data folder, and how a full disk is recognised.
 
+use crate::journal::words::of_name;
 use crate::room;
-use dynamo_journal::words::of_name;
 use dynamo_protocol::store::RecordKey;
 use std::io::{Error, ErrorKind};
 use std::path::{Path, PathBuf};

@@ -55,7 +55,7 @@ fn filled(folder: &Path) -> NodeConfig {
 
 #[test]
 fn one_start_repairs_a_mutated_log_and_keeps_the_damaged_bytes() {
-    for seed in dynamo_sample::seeds(40, 1000) {
+    for seed in dynamo_fixtures::sample::seeds(40, 1000) {
         let (folder, mut mutator) = (tempfile::tempdir().unwrap(), Mutator::new(seed));
         let mut config = filled(folder.path());
         let path = config.data.join("store").join(LOG);

@@ -1,7 +1,8 @@
-//! Tests of a node with its socket and its data folder.
+//! Tests of a node with its socket, its data folder and its journal.
 
 mod aliases;
 mod damage;
 mod health;
+mod journal;
 mod released;
 mod turns;

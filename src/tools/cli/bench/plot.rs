@@ -1,7 +1,7 @@
 //! Plots the benchmark's latency for each percentile.
 
 use super::Outcome;
-use dynamo_plot::{self as plot, Area, BLUE, Drawn, VERMILION};
+use crate::plot::{self, Area, BLUE, Drawn, VERMILION};
 use plotters::prelude::*;
 
 /// The highest percentile in the plot, as a number of nines: 4 means 99.99 %.

@@ -3,11 +3,11 @@
 
 use super::check::progress::Meters;
 use super::{is_interrupted, say};
+use crate::report::Sheet;
+use crate::report::kept::{Finding, Kept, line};
 use anyhow::Result;
 use clap::Args;
 use dynamo_models::search::Progress;
-use dynamo_testbed::report::Sheet;
-use dynamo_testbed::report::kept::{Finding, Kept, line};
 use serde::Serialize;
 use std::path::{Path, PathBuf};
 

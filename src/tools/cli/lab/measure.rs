@@ -3,12 +3,12 @@
 
 use super::pbs;
 use super::{columns, cores, fail, heed_interruptions, is_interrupted, say};
+use crate::report::numbers::{ms, share};
 use clap::Args;
 use comfy_table::presets;
 use dynamo_latency::Latency;
 use dynamo_simulator::pbs::{CONFIDENCE, Histogram, Legs, Outcome, Quorum, Study, wilson};
 use dynamo_testbed::measure::{Options, Probe, Report, run as measure};
-use dynamo_testbed::report::numbers::{ms, share};
 use indicatif::ProgressBar;
 use serde_json::{Value, json};
 use std::process::ExitCode;

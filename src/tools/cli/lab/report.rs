@@ -3,13 +3,13 @@
 use super::check::question::duration;
 use super::check::{CheckArgs, Encoding, Interim, check_all};
 use super::{cores, heed_interruptions, interruptible, is_interrupted, museum};
+use crate::experiments::{self, Lab};
+use crate::report::museum::Record;
+use crate::report::suite::FOLDER;
+use crate::report::{self, actors, commit, coverage, machine, verdicts, write};
 use anyhow::Context as _;
 use clap::{Args, ValueEnum};
 use dynamo_models::search::Limits;
-use dynamo_testbed::experiments::{self, Lab};
-use dynamo_testbed::report::museum::Record;
-use dynamo_testbed::report::suite::FOLDER;
-use dynamo_testbed::report::{self, actors, commit, coverage, machine, verdicts, write};
 use indicatif::ProgressBar;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;

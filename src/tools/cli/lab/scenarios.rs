@@ -1,14 +1,14 @@
 //! Finds the scenarios that the command line names. The default scenarios are built into the
 //! program. In a clone of the repository, they are read from disk instead.
 
+use crate::report::suite::FOLDER;
+use crate::report::suite::Named;
+use crate::report::topics::TOPICS;
 use anyhow::{Context as _, anyhow, bail, ensure};
 use dynamo_models::check::CheckError;
 use dynamo_models::cluster_model::ModelError;
 use dynamo_models::scenario::Scenario;
 use dynamo_protocol::names::nearest;
-use dynamo_testbed::report::suite::FOLDER;
-use dynamo_testbed::report::suite::Named;
-use dynamo_testbed::report::topics::TOPICS;
 use std::path::{Path, PathBuf};
 
 /// Resolves `name` to scenario files, which [`load`] can read. `name` is a file, a folder, or the

@@ -4,13 +4,13 @@
 use super::check::question::duration;
 use super::findings::{Findings, Work};
 use super::{heed_interruptions, interruptible, is_interrupted, say};
+use crate::report::theorems::{legend, sheet};
 use anyhow::{Context as _, bail};
 use clap::Args;
 use dynamo_models::analyses::theorems::{Configuration, Effort, Gets, PROPERTIES, Row, required};
 use dynamo_models::scenario::{Property, Switch};
 use dynamo_models::search::Limits;
 use dynamo_models::trace::text;
-use dynamo_testbed::report::theorems::{legend, sheet};
 use std::process::ExitCode;
 use std::time::Duration;
 

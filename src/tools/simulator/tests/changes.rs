@@ -141,7 +141,7 @@ fn a_cluster_that_is_not_whole_is_reported() {
 #[test]
 fn without_the_rules_for_old_layouts_the_same_mix_loses_writes() {
     let mut simulation = changing();
-    if !dynamo_sample::is_thorough() {
+    if !dynamo_fixtures::sample::is_thorough() {
         // In the quick test, make the founding node n0 lose its disk at a fixed time. With random
         // faults alone, it takes hundreds of seeds to find a run that loses a write.
         let faults = &mut simulation.setup.faults;

@@ -18,7 +18,7 @@ use std::path::Path;
 /// Chooses how many cases a slow test tries. Returns `thorough` if the environment variable
 /// `THOROUGH` is set, as in `.ci/thorough`, and otherwise `quick`.
 fn sample<T>(quick: T, thorough: T) -> T {
-    if dynamo_sample::is_thorough() { thorough } else { quick }
+    if dynamo_fixtures::sample::is_thorough() { thorough } else { quick }
 }
 
 /// Reads the simulation file `name` from `models/simulations/`.

@@ -6,8 +6,8 @@
 //! again (a refill).
 
 use dynamo_fixtures::mutate::{LogPart, Mutator};
+use dynamo_fixtures::sample::seeds;
 use dynamo_protocol::versions::Versioning;
-use dynamo_sample::seeds;
 use dynamo_simulator::Property::{
     AvailableWrites, Converges, NoFalseFailure, NoLostWrite, UniqueDots,
 };

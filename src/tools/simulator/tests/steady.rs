@@ -85,7 +85,7 @@ fn failure(text: &str, seed: u64) -> Option<String> {
 
 #[test]
 fn background_work_ends_while_clients_write() {
-    let seeds = if dynamo_sample::is_whole() { 1_000 } else { crate::sample(12, 200) };
+    let seeds = if dynamo_fixtures::sample::is_whole() { 1_000 } else { crate::sample(12, 200) };
     for seed in (0..seeds).chain(PINNED.into_iter().filter(|seed| *seed >= seeds)) {
         assert_eq!(failure(&draw(seed), seed), None, "seed {seed}:\n{}", draw(seed));
     }

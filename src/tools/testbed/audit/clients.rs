@@ -2,8 +2,6 @@
 
 use super::order::Order;
 use crate::incident::{incident, small};
-use dynamo_journal::replay::Step;
-use dynamo_journal::run::{Event as RunEvent, Skipped};
 use dynamo_models::analyses::incident::Incident;
 use dynamo_models::analyses::promises::words::broken;
 use dynamo_models::analyses::promises::{Promise, known};
@@ -17,6 +15,8 @@ use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId};
 use dynamo_protocol::message::{Answer, Operation as Asked, Refusal, Request};
 use dynamo_protocol::settings::Settings;
 use dynamo_udp::client::{context_name, value_name};
+use dynamo_udp::journal::replay::Step;
+use dynamo_udp::journal::run::{Event as RunEvent, Skipped};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The history of all clients, built step by step from the merged journals.

@@ -2,13 +2,13 @@
 
 use super::refinement::Refiner;
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
-use dynamo_journal::files::ENDING;
-use dynamo_journal::format::Header;
-use dynamo_journal::internal::{Unrecorded, unrecorded};
-use dynamo_journal::join::Joined;
-use dynamo_journal::run::{Event, Run};
-use dynamo_journal::segment::Segment;
 use dynamo_protocol::ids::NodeId;
+use dynamo_udp::journal::files::ENDING;
+use dynamo_udp::journal::format::Header;
+use dynamo_udp::journal::internal::{Unrecorded, unrecorded};
+use dynamo_udp::journal::join::Joined;
+use dynamo_udp::journal::run::{Event, Run};
+use dynamo_udp::journal::segment::Segment;
 use indicatif::{ProgressBar, ProgressStyle};
 use std::cell::RefCell;
 use std::collections::BTreeMap;

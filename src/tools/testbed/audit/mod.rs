@@ -22,11 +22,11 @@ pub use refinement::Deviation;
 
 use anyhow::Result;
 use clients::Clients;
-use dynamo_journal::replay::Difference;
-use dynamo_journal::run::{Event, Skipped};
 use dynamo_proofs::refinement::Tally;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::words::shortened;
+use dynamo_udp::journal::replay::Difference;
+use dynamo_udp::journal::run::{Event, Skipped};
 use humantime::format_rfc3339_millis;
 use journals::joined;
 use refinement::Refiner;

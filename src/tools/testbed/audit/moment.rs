@@ -3,10 +3,10 @@
 use super::journals::{Journal, joined};
 use super::time;
 use anyhow::{Context as _, Error, Result, bail, ensure};
-use dynamo_journal::format::Header;
-use dynamo_journal::run::{Event, Skipped};
 use dynamo_models::analyses::moment::Moment;
 use dynamo_models::scenario::{Scenario, Versioning};
+use dynamo_udp::journal::format::Header;
+use dynamo_udp::journal::run::{Event, Skipped};
 
 /// Returns a scenario that begins with the nodes' copies of `key` after step `number`, and allows
 /// up to `faults` faults. If `is_interrupted` ends the replay early, the inner error is the number

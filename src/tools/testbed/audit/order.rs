@@ -15,13 +15,13 @@
 //!
 //! In this file, a *line* is a step's number in the merged journals, as `--steps` prints it.
 
-use dynamo_journal::replay::Step;
 use dynamo_models::scenario::Property;
 use dynamo_protocol::door::{Effect, Input};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
 use dynamo_protocol::message::Answer;
 use dynamo_protocol::store::Record;
 use dynamo_protocol::versions::{Context, Dot};
+use dynamo_udp::journal::replay::Step;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 

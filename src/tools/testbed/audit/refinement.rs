@@ -1,11 +1,11 @@
 //! Compares each re-executed step with the proved model.
 
 use super::short;
-use dynamo_journal::observer::{Observer, Replayed};
-use dynamo_journal::words;
 use dynamo_proofs::refinement::{Observed, Tally, Watcher};
 use dynamo_protocol::door::Input;
 use dynamo_protocol::node::Node;
+use dynamo_udp::journal::observer::{Observer, Replayed};
+use dynamo_udp::journal::words;
 use serde::Serialize;
 
 /// A recorded step that matches the protocol core, but that the proved abstract model does not

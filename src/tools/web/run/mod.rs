@@ -123,7 +123,7 @@ pub(crate) fn export(query: &Query) -> Result<String, Refusal> {
     })
 }
 
-/// The first bytes of a node's journal file (`dynamo_journal::format::MAGIC`).
+/// The first bytes of a node's journal file (`dynamo_udp::journal::format::MAGIC`).
 const JOURNAL: &str = "dynamo journal";
 
 /// Opens a trace file or a scenario file, and redirects the page to a run. A trace comes from

@@ -163,7 +163,7 @@ fn every_lesson_can_be_done() {
             let mut seen = BTreeSet::new();
             for is_done in done {
                 seen.insert(is_done);
-                if seen.len() == 2 && !dynamo_sample::is_thorough() {
+                if seen.len() == 2 && !dynamo_fixtures::sample::is_thorough() {
                     break;
                 }
             }

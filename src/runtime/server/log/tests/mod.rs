@@ -130,7 +130,7 @@ fn all(log: &Log<Disk>) -> std::result::Result<Records, Failure> {
 /// Returns how many of a test's `all` seeds to run: all of them in a thorough test run, and a third
 /// otherwise.
 fn sample(all: u64) -> u64 {
-    if dynamo_sample::is_thorough() { all } else { all / 3 }
+    if dynamo_fixtures::sample::is_thorough() { all } else { all / 3 }
 }
 
 fn name(random: &mut Xoshiro256PlusPlus) -> RecordKey {

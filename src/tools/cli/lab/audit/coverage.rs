@@ -4,9 +4,9 @@
 use crate::lab::check::progress::Meters;
 use crate::lab::{columns, interruptible, scenarios};
 use anyhow::Result;
-use dynamo_journal::replay::Step;
 use dynamo_models::analyses::situation::{Situation, situations};
 use dynamo_models::scenario::Scenario;
+use dynamo_udp::journal::replay::Step;
 use indicatif::HumanCount;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,10 +1,10 @@
 //! Describes a step in which a real node behaved differently from the re-executed protocol core.
 
 use crate::lab::columns;
-use dynamo_journal::replay::{Difference, Mismatch};
-use dynamo_journal::words;
 use dynamo_protocol::store::RecordKey;
 use dynamo_testbed::internal::audit::{short, time};
+use dynamo_udp::journal::replay::{Difference, Mismatch};
+use dynamo_udp::journal::words;
 
 /// Describes the step in which node `name` differed from the protocol core. After a heading, each
 /// line has a label and a text.

@@ -10,13 +10,13 @@ use crate::lab::{
 use crate::{say, tell, write};
 use anyhow::Result;
 use comfy_table::presets;
-use dynamo_journal::replay::{Mismatch, Step};
-use dynamo_journal::run::{Event, Skipped};
-use dynamo_journal::words;
 use dynamo_models::search::Limits;
 use dynamo_proofs::refinement::Tally;
 use dynamo_protocol::words::shortened;
 use dynamo_testbed::internal::audit::{self, Audit, ClientVerdicts, Deviation, NodeVerdict, time};
+use dynamo_udp::journal::replay::{Mismatch, Step};
+use dynamo_udp::journal::run::{Event, Skipped};
+use dynamo_udp::journal::words;
 use indicatif::HumanCount;
 use serde_json::{Value, json};
 use std::path::Path;

@@ -6,6 +6,7 @@
 use super::{CheckArgs, commands};
 use crate::lab::columns::paragraph;
 use crate::lab::is_interrupted;
+use crate::report::tally::Tally;
 use clap::Args;
 use dynamo_models::check::internal::{is_stuck_within_bound, open_gaps};
 use dynamo_models::check::{Gap, Outcome, Report, Status, Verdict};
@@ -17,7 +18,6 @@ use dynamo_models::scenario::{
 };
 use dynamo_protocol::names::unknown;
 use dynamo_protocol::words::listed;
-use dynamo_testbed::report::tally::Tally;
 use std::str::FromStr;
 
 /// If a check visited more states than this, one more fault would probably make it too slow. A

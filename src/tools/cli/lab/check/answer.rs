@@ -3,6 +3,8 @@
 
 use super::{CheckArgs, advice, commands, delays, details, limits, outcomes};
 use crate::lab::columns::{hanging, paragraph};
+use crate::report::suite::{Checked, Named, names};
+use crate::report::tally::Tally;
 use dynamo_models::check::internal::{Conclusion, conclusions, method_line, placements, remarks};
 use dynamo_models::check::{Outcome, Report, with_delays};
 use dynamo_models::cluster_model::internal::uncompared;
@@ -10,8 +12,6 @@ use dynamo_models::scenario::internal::{UNTITLED, is_calm};
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::Stopped;
 use dynamo_models::trace::text;
-use dynamo_testbed::report::suite::{Checked, Named, names};
-use dynamo_testbed::report::tally::Tally;
 use std::time::Duration;
 
 pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> String {

@@ -1,11 +1,11 @@
 //! Builds the `dynamo` commands that the output suggests, quoted for pasting into a shell.
 
 use super::CheckArgs;
+use crate::report::suite::Named;
 use dynamo_models::check::internal::Conclusion;
 use dynamo_models::scenario::internal::is_calm;
 use dynamo_models::scenario::{Choice, Property, Scenario};
 use dynamo_models::why::Reason;
-use dynamo_testbed::report::suite::Named;
 
 pub(super) fn this_and(options: &str) -> String {
     format!("{} {options}", command(std::env::args().skip(1)))

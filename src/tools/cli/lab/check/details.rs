@@ -4,11 +4,11 @@
 use super::engine::name;
 use super::{CheckArgs, commands};
 use crate::lab::columns::paragraph;
+use crate::report::suite::Checked;
+use crate::report::tally::effort;
 use dynamo_models::check::Method;
 use dynamo_models::check::internal::Conclusion;
 use dynamo_models::scenario::Scenario;
-use dynamo_testbed::report::suite::Checked;
-use dynamo_testbed::report::tally::effort;
 use std::time::Duration;
 
 pub(super) fn paragraphs(

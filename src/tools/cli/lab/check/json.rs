@@ -2,14 +2,14 @@
 
 use super::engine::{EngineArgs, name as name_of};
 use crate::lab::columns::paragraph;
+use crate::report::coverage;
+use crate::report::tally::Tally;
 use dynamo_models::check::internal::{Conclusion, assumptions_of, conclusion_on, gaps_of};
 use dynamo_models::check::{Gap, Judgement, Method, NEVER_COVERED, Outcome, Report, Verdict};
 use dynamo_models::cluster_model::Action;
 use dynamo_models::cluster_model::numbers::grouped;
 use dynamo_models::scenario::{Mechanism, Property};
 use dynamo_models::trace::{Trace, TraceFile, model_for};
-use dynamo_testbed::report::coverage;
-use dynamo_testbed::report::tally::Tally;
 use serde_json::{Value, json};
 
 /// Converts the counterexample `actions` to JSON, in the format that `dynamo replay` reads.

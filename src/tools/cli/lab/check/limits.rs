@@ -3,6 +3,7 @@
 
 use super::CheckArgs;
 use crate::lab::columns::{hanging, paragraph};
+use crate::report::suite::names;
 use dynamo_models::check::internal::{
     Label, brief_bounds, brief_gaps, has_sought_all_witnesses, header_rows, settings_line,
 };
@@ -11,7 +12,6 @@ use dynamo_models::cluster_model::internal::waits_for_a_change;
 use dynamo_models::scenario::internal::has_lasting_faults;
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::Progress;
-use dynamo_testbed::report::suite::names;
 
 pub(super) fn text(args: &CheckArgs, report: &Report) -> String {
     if args.verbose || args.coverage { whole(args, report) } else { brief(args, report) }

@@ -5,6 +5,7 @@ use super::progress::Meters;
 use super::{CheckArgs, Interim, advice, json, limits, status};
 use crate::lab::columns::paragraph;
 use crate::lab::{judged, say};
+use crate::report::suite::Named;
 use dynamo_models::check::internal::{Conclusion, conclusion_of_line, conclusion_of_list};
 use dynamo_models::check::{
     Check, Method, Outcome, OutcomeSearch, OutcomeVerdict, Report, with_delays,
@@ -16,7 +17,6 @@ use dynamo_models::scenario::internal::{
 };
 use dynamo_models::scenario::{Ending, Fault, Op, Scenario};
 use dynamo_models::trace::TraceFile;
-use dynamo_testbed::report::suite::Named;
 use serde_json::{Value, json};
 use std::process::ExitCode;
 

@@ -2,9 +2,9 @@
 //! refinement check).
 
 use crate::lab::columns::paragraph;
+use crate::report::suite::Checked;
 use dynamo_models::check::Refinement;
 use dynamo_models::cluster_model::numbers::grouped;
-use dynamo_testbed::report::suite::Checked;
 use std::collections::BTreeMap;
 
 const FOLLOWS: &str = "The core follows the model that `dynamo prove` proves";

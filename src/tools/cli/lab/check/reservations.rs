@@ -4,8 +4,8 @@
 
 use super::is_built_in;
 use crate::lab::columns::paragraph;
+use crate::report::suite::Named;
 use dynamo_models::check::internal::{Conclusion, placements, remarks};
-use dynamo_testbed::report::suite::Named;
 
 /// The verdicts on one scenario, split into those that the summary prints (`listed`) and those that
 /// it only counts (`others`).

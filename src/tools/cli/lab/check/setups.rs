@@ -6,12 +6,12 @@ use super::{CheckArgs, is_built_in};
 use crate::lab::colour::say_findings;
 use crate::lab::say;
 use crate::lab::shards::Part;
+use crate::report::suite::Named;
 use dynamo_models::check::{CheckError, Outcome};
 use dynamo_models::cluster_model::ModelError;
 use dynamo_models::cluster_model::internal::impossible_setup;
 use dynamo_models::scenario::Scenario;
 use dynamo_models::trace::{Trace, TraceFile, text};
-use dynamo_testbed::report::suite::Named;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 

@@ -2,8 +2,8 @@
 //! and where an unfinished search was saved.
 
 use super::CheckArgs;
+use crate::report::suite::Checked;
 use dynamo_models::search::{ProcessMemory, Stopped};
-use dynamo_testbed::report::suite::Checked;
 use indicatif::HumanBytes;
 
 impl CheckArgs {

@@ -9,14 +9,14 @@ use super::generated::Tried;
 use super::reservations::{self, Unlisted};
 use super::{CheckArgs, commands, outcomes};
 use crate::lab::columns::{self, paragraph};
+use crate::report::suite::Checked;
+use crate::report::tally::{Tally, effort};
+use crate::report::topics::{TOPICS, Topic};
 use comfy_table::presets;
 use dynamo_models::check::internal::{Conclusion, conclusions};
 use dynamo_models::check::{Outcome, Verdict, with_delays};
 use dynamo_models::cluster_model::numbers::grouped;
 use dynamo_models::scenario::internal::has_questions;
-use dynamo_testbed::report::suite::Checked;
-use dynamo_testbed::report::tally::{Tally, effort};
-use dynamo_testbed::report::topics::{TOPICS, Topic};
 use std::collections::BTreeSet;
 use std::time::Duration;
 

@@ -4,9 +4,9 @@
 
 use super::answer::{reservations, unreached, verdicts, way_to_see};
 use super::{CheckArgs, Interim};
+use crate::report::suite::{Named, names};
 use dynamo_models::check::internal::conclusions;
 use dynamo_models::check::{Outcome, Report};
-use dynamo_testbed::report::suite::{Named, names};
 use std::sync::atomic::Ordering;
 
 #[derive(Default)]

@@ -1,9 +1,9 @@
 //! `--table`: prints every verdict, with a row for each scenario and a column for each property.
 
+use crate::report::Sheet;
+use crate::report::suite::{Checked, cell};
 use comfy_table::{CellAlignment, Table, presets};
 use dynamo_models::scenario::Property;
-use dynamo_testbed::report::Sheet;
-use dynamo_testbed::report::suite::{Checked, cell};
 use std::iter::once;
 
 const ABOUT: &str = "holds: in every run within the bounds. A number: refuted, after this many actions. \

@@ -5,10 +5,10 @@ use super::progress::Meters;
 use super::{CheckArgs, commands};
 use crate::lab::columns::hanging;
 use crate::lab::say;
+use crate::report::suite::Named;
 use dynamo_models::analyses::internal::brief_ending;
 use dynamo_models::check::Report;
 use dynamo_models::why::{Reason, Reasons};
-use dynamo_testbed::report::suite::Named;
 use serde_json::Value;
 use std::cell::OnceCell;
 

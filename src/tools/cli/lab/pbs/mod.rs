@@ -3,12 +3,12 @@
 mod plot;
 
 use super::{columns, cores, heed_interruptions, is_interrupted, say};
+use crate::experiments::{self, Lab};
+use crate::report::numbers::{interval, ms, share};
 use anyhow::Context as _;
 use clap::Args;
 use comfy_table::presets;
 use dynamo_simulator::pbs::{CONFIDENCE, Outcome, Quantile, Quorum, Study, closed};
-use dynamo_testbed::experiments::{self, Lab};
-use dynamo_testbed::report::numbers::{interval, ms, share};
 use indicatif::ProgressBar;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;

@@ -1,6 +1,6 @@
 //! Draws the plot of `dynamo pbs`.
 
-use dynamo_plot::{self as plot, Area, BLUE, Drawn};
+use crate::plot::{self, Area, BLUE, Drawn};
 use dynamo_simulator::pbs::Outcome;
 use plotters::prelude::*;
 

@@ -1,12 +1,12 @@
 //! `dynamo promises --every`: a table with a row for each configuration.
 
 use crate::lab::columns::{self, paragraph};
+use crate::report::Sheet;
 use clap::ValueEnum;
 use comfy_table::presets;
 use dynamo_models::analyses::promises::{Promise, may_be_down_by_rule};
 use dynamo_models::scenario::{Cluster, Property};
 use dynamo_protocol::settings::{Quorum, ReadRepair, Settings};
-use dynamo_testbed::report::Sheet;
 use serde_json::{Value, json};
 
 /// A setting that `--every` can vary. The table gets a row for each value of the setting.

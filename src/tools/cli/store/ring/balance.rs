@@ -2,8 +2,8 @@
 //! (paper §6.2, Figure 8).
 
 use super::{RingArgs, table};
+use crate::plot::balance::{PAPER_MEMBERS, Point, Study, plot};
 use anyhow::Context as _;
-use dynamo_plot::balance::{PAPER_MEMBERS, Point, Study, plot};
 use indicatif::ProgressBar;
 use serde_json::{Value, json};
 use std::path::PathBuf;

@@ -1,9 +1,9 @@
 //! Draws tiny scenarios, and the times of the requests and faults of a run.
 
+use dynamo_fixtures::sample::internal::Draft;
 use dynamo_latency::stream;
 use dynamo_models::scenario::{Fault, Scenario};
 use dynamo_protocol::ids::NodeId;
-use dynamo_sample::internal::Draft;
 use dynamo_simulator::Event;
 use dynamo_simulator::scripted::KEY;
 use rand_xoshiro::Xoshiro256PlusPlus;

@@ -58,7 +58,7 @@ fn describe(search: &Search<'_>, verdict: Verdict) -> String {
 #[test]
 fn no_simulated_run_lies_outside_its_model() {
     let (scenarios, count) =
-        if dynamo_sample::is_thorough() { (SCENARIOS, RUNS) } else { (40, 25) };
+        if dynamo_fixtures::sample::is_thorough() { (SCENARIOS, RUNS) } else { (40, 25) };
     let (mut outside, mut undecided) = (Vec::new(), Vec::new());
     let mut totals: BTreeMap<&str, u64> = BTreeMap::new();
     let mut add = |name, is_so: bool| *totals.entry(name).or_default() += u64::from(is_so);

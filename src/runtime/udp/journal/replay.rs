@@ -1,15 +1,15 @@
 //! Re-executes a node from its journal, step by step. Memory use does not grow with the length of
 //! the journal.
 
-pub use crate::answers::Mismatch;
-pub use crate::observer::Step;
+pub use crate::journal::answers::Mismatch;
+pub use crate::journal::observer::Step;
 
-use crate::answers::{Content, RecordedStore};
-use crate::format::{Checkpoint, Header, TURN_BYTES};
-use crate::known::RecordCache;
-use crate::observer::{Observer, Replayed};
-use crate::recorder::KNOWN_BYTES;
-use crate::segment::{SkipReason, Turn};
+use crate::journal::answers::{Content, RecordedStore};
+use crate::journal::format::{Checkpoint, Header, TURN_BYTES};
+use crate::journal::known::RecordCache;
+use crate::journal::observer::{Observer, Replayed};
+use crate::journal::recorder::KNOWN_BYTES;
+use crate::journal::segment::{SkipReason, Turn};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Input, Start};
 use dynamo_protocol::ids::RequestId;

@@ -5,7 +5,7 @@
 //! accept no put and change nothing on disk. Writing each one separately would take a quarter of
 //! the CPU time of a node that serves gets. `kill -9` can lose only these buffered iterations.
 
-use crate::format::{Checkpoint, FRAME_BYTES, Header, MAGIC};
+use crate::journal::format::{Checkpoint, FRAME_BYTES, Header, MAGIC};
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};

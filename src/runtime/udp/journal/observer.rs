@@ -1,7 +1,7 @@
 //! A hook that passes each re-executed step to an external check, such as the comparison with the
 //! proved model. This crate is part of a production node, so it must not depend on that check.
 
-use crate::answers::Content;
+use crate::journal::answers::Content;
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::node::Node;

@@ -1,6 +1,6 @@
 //! Reads one file (*segment*) of a node's journal.
 
-use crate::format::{CORE, Checkpoint, FRAME_BYTES, Header, MAGIC, TURN_BYTES};
+use crate::journal::format::{CORE, Checkpoint, FRAME_BYTES, Header, MAGIC, TURN_BYTES};
 use std::io::{self, Read};
 use xxhash_rust::xxh3::xxh3_64;
 

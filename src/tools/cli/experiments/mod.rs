@@ -5,12 +5,12 @@ mod chart;
 mod facts;
 mod measurement;
 
-pub use measurement::Lab;
+pub(crate) use measurement::Lab;
 
+use crate::plot::balance::{self, PAPER_MEMBERS, PAPER_N, Study};
 use crate::report::{Sheet, fill, write};
 use anyhow::Context as _;
 use chart::Chart;
-use dynamo_plot::balance::{self, PAPER_MEMBERS, PAPER_N, Study};
 use measurement::{Cell, Measurement};
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -69,21 +69,21 @@ fn forever() -> f64 {
 type Tables = BTreeMap<&'static str, Vec<Vec<Cell>>>;
 
 /// A finished figure: its section of the Markdown page, and the SVG of each of its plots.
-pub struct Drawn {
+pub(crate) struct Drawn {
     name: &'static str,
     markdown: String,
     plots: Vec<String>,
 }
 
 /// Measures and draws all figures, in the order of `figures.toml`.
-pub fn figures(lab: &Lab) -> anyhow::Result<Vec<Drawn>> {
+pub(crate) fn figures(lab: &Lab) -> anyhow::Result<Vec<Drawn>> {
     let mut tables = Tables::new();
     BOOK.figures.iter().map(|figure| draw(figure, lab, &mut tables)).collect()
 }
 
 /// Returns our results beside those in Table 4 of the paper on probabilistically bounded staleness
 /// (PBS), for N=3.
-pub fn pbs_table(lab: &Lab) -> anyhow::Result<Sheet> {
+pub(crate) fn pbs_table(lab: &Lab) -> anyhow::Result<Sheet> {
     let last = BOOK.figures.last().context("the last figure")?;
     Ok(Measurement::new(lab, last)?.sheet())
 }
@@ -132,7 +132,7 @@ fn efficiency(measurement: &mut Measurement) -> anyhow::Result<String> {
 
 /// Writes the figures into `folder`: the page `seeds.md`, and an SVG file for each plot. `made` is
 /// a line for the page that says which command and git commit produced it.
-pub fn put_down(figures: &[Drawn], folder: &Path, made: &str) -> anyhow::Result<()> {
+pub(crate) fn put_down(figures: &[Drawn], folder: &Path, made: &str) -> anyhow::Result<()> {
     let images = folder.join("seeds");
     std::fs::create_dir_all(&images)
         .with_context(|| format!("cannot make {}", images.display()))?;

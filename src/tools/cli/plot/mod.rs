@@ -1,29 +1,26 @@
 //! The SVG canvas and the colours that all plots share. The module `balance` measures and plots how
 //! evenly a ring spreads keys, for `dynamo ring --balance`.
 
-#![warn(missing_docs)]
-
-#[doc(hidden)]
-pub mod balance;
+pub(crate) mod balance;
 
 use anyhow::anyhow;
 use plotters::coord::Shift;
 use plotters::prelude::*;
 
 /// The first of three colours that colour-blind readers can tell apart (Okabe and Ito).
-pub const BLUE: RGBColor = RGBColor(0x00, 0x72, 0xb2);
+pub(crate) const BLUE: RGBColor = RGBColor(0x00, 0x72, 0xb2);
 /// The second colour of the colour-blind-safe palette that all plots share.
-pub const VERMILION: RGBColor = RGBColor(0xd5, 0x5e, 0x00);
+pub(crate) const VERMILION: RGBColor = RGBColor(0xd5, 0x5e, 0x00);
 /// The third colour of the colour-blind-safe palette that all plots share.
-pub const GREEN: RGBColor = RGBColor(0x00, 0x9e, 0x73);
+pub(crate) const GREEN: RGBColor = RGBColor(0x00, 0x9e, 0x73);
 
 /// An area of an SVG to draw on.
-pub type Area<'a> = DrawingArea<SVGBackend<'a>, Shift>;
+pub(crate) type Area<'a> = DrawingArea<SVGBackend<'a>, Shift>;
 /// The result of drawing on an [`Area`].
-pub type Drawn<'a> = Result<(), Box<dyn std::error::Error + 'a>>;
+pub(crate) type Drawn<'a> = Result<(), Box<dyn std::error::Error + 'a>>;
 
 /// Calls `draw` with a white area of `size` pixels, and returns the drawing as SVG.
-pub fn svg(
+pub(crate) fn svg(
     size: (u32, u32),
     draw: impl for<'a> Fn(&Area<'a>) -> Drawn<'a>,
 ) -> anyhow::Result<String> {

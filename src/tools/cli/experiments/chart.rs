@@ -1,6 +1,6 @@
 //! Draws charts with lines, circles and bars on shared axes.
 
-use dynamo_plot::{self as plot, Area, BLUE, Drawn, GREEN, VERMILION};
+use crate::plot::{self, Area, BLUE, Drawn, GREEN, VERMILION};
 use plotters::coord::ranged1d::{AsRangedCoord, ValueFormatter};
 use plotters::prelude::*;
 use serde::Deserialize;

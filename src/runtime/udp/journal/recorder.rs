@@ -5,13 +5,13 @@
 //! iteration to the journal. Call it after the commit and before anything is sent: the journal then
 //! contains every write that clients or other nodes may have seen, and nothing that a crash can
 //! undo. If an iteration has neither a put nor a write, its record is buffered for a short time
-//! ([`crate::files`]).
+//! ([`crate::journal::files`]).
 
-use crate::files::Files;
-use crate::format::{
+use crate::journal::files::Files;
+use crate::journal::format::{
     ABSENT, Checkpoint, END, FRAME_BYTES, FULL, NAME, NEXT, PRESENT, ROOM, SAME, TURN_BYTES, encode,
 };
-use crate::known::{Quick, RecordCache, weight};
+use crate::journal::known::{Quick, RecordCache, weight};
 use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::merkle::{self, Hash};

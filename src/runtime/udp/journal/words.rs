@@ -1,6 +1,6 @@
 //! Describes inputs, effects and records as text for people.
 
-use crate::answers::Content;
+use crate::journal::answers::Content;
 use dynamo_protocol::door::{Effect, Input, Start};
 use dynamo_protocol::internal::STOP;
 use dynamo_protocol::store::{Record, RecordKey};

@@ -1,7 +1,7 @@
 //! The plot of `dynamo ring --balance`.
 
 use super::{Point, Study};
-use crate::{self as plot, Area, BLUE, Drawn, GREEN, VERMILION};
+use crate::plot::{self as plot, Area, BLUE, Drawn, GREEN, VERMILION};
 use plotters::prelude::*;
 
 const SIZE: (u32, u32) = (800, 500);
@@ -15,7 +15,7 @@ const STRATEGIES: [(&str, RGBColor); 3] = [
 
 /// Plots load-balancing efficiency against metadata size, as SVG. Lines show our measurements, and
 /// circles show the paper's Figure 8.
-pub fn svg(study: &Study, points: &[Point]) -> anyhow::Result<String> {
+pub(crate) fn svg(study: &Study, points: &[Point]) -> anyhow::Result<String> {
     plot::svg(SIZE, |area| draw(area, study, points))
 }
 

@@ -1,10 +1,6 @@
 //! Records nodes in memory, and re-executes them.
 
 use dynamo_fixtures::Disk;
-use dynamo_journal::files::Files;
-use dynamo_journal::format::Header;
-use dynamo_journal::recorder::{self, Recorder};
-use dynamo_journal::run::{Event, Run};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ambient, Effects, Input, Start};
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId, Value};
@@ -14,6 +10,10 @@ use dynamo_protocol::ring::Member;
 use dynamo_protocol::settings::Settings;
 use dynamo_protocol::store::RecordKey;
 use dynamo_protocol::versions::{Epoch, Incarnation, Stamp};
+use dynamo_udp::journal::files::Files;
+use dynamo_udp::journal::format::Header;
+use dynamo_udp::journal::recorder::{self, Recorder};
+use dynamo_udp::journal::run::{Event, Run};
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;

@@ -5,11 +5,11 @@
 //! comes first. There is one exception: the shell (the layer around the protocol core) sends some
 //! gossip that is in no journal. A step that receives such gossip is ordered only by its timestamp.
 
-use crate::format::encode;
-use crate::internal::Unrecorded;
-use crate::known::{LEAST, RecordCache};
-use crate::replay::Step;
-use crate::run::Event;
+use crate::journal::format::encode;
+use crate::journal::internal::Unrecorded;
+use crate::journal::known::{LEAST, RecordCache};
+use crate::journal::replay::Step;
+use crate::journal::run::Event;
 use dynamo_protocol::door::{Effect, Input, Start};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::View;

@@ -1,9 +1,9 @@
 //! The store that a node uses during replay. It answers each read with the result that the journal
 //! recorded for that read.
 
-use crate::format::{ABSENT, END, FULL, NAME, NEXT, PRESENT, ROOM, SAME, encode};
-use crate::known::{RecordCache, weight};
-use crate::recorder::{KNOWN_BYTES, MAX_KNOWN_RECORD, append};
+use crate::journal::format::{ABSENT, END, FULL, NAME, NEXT, PRESENT, ROOM, SAME, encode};
+use crate::journal::known::{RecordCache, weight};
+use crate::journal::recorder::{KNOWN_BYTES, MAX_KNOWN_RECORD, append};
 use dynamo_protocol::door::Effects;
 use dynamo_protocol::ids::Key;
 use dynamo_protocol::merkle::Hash;

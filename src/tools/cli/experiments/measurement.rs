@@ -16,19 +16,22 @@ use std::num::NonZeroUsize;
 const SAMPLES: u64 = 1_000_000;
 
 /// The settings for all measurements.
-pub struct Lab<'a> {
-    pub threads: NonZeroUsize,
+pub(crate) struct Lab<'a> {
+    pub(crate) threads: NonZeroUsize,
     /// The number of trials for each staleness estimate (PBS). If it is below `SAMPLES`, all other
     /// experiments are scaled down in proportion.
-    pub samples: u64,
-    pub seed: u64,
+    pub(crate) samples: u64,
+    pub(crate) seed: u64,
     /// Called regularly with the name of the current figure. Returns false to stop.
-    pub goes_on: &'a (dyn Fn(&str) -> bool + Sync),
+    pub(crate) goes_on: &'a (dyn Fn(&str) -> bool + Sync),
 }
 
 impl<'a> Lab<'a> {
     /// Creates settings with the full number of samples, as used for the published report.
-    pub fn new(threads: NonZeroUsize, goes_on: &'a (dyn Fn(&str) -> bool + Sync)) -> Lab<'a> {
+    pub(crate) fn new(
+        threads: NonZeroUsize,
+        goes_on: &'a (dyn Fn(&str) -> bool + Sync),
+    ) -> Lab<'a> {
         Lab { threads, samples: SAMPLES, seed: 0, goes_on }
     }
 

@@ -50,7 +50,7 @@ pub mod internal {
 
     /// Returns `Some` if the latest event from `joined` received a message whose sending step was
     /// not found.
-    pub fn unrecorded<R>(joined: &crate::join::Joined<R>) -> Option<Unrecorded> {
+    pub fn unrecorded<R>(joined: &crate::journal::join::Joined<R>) -> Option<Unrecorded> {
         joined.unrecorded
     }
 }

@@ -1,9 +1,9 @@
 //! Re-executes a node from all files of its journal, oldest first.
 
-use crate::format::{CORE, Header};
-use crate::observer::Observer;
-use crate::replay::{Difference, Replay, Step};
-use crate::segment::{Segment, SkipReason};
+use crate::journal::format::{CORE, Header};
+use crate::journal::observer::Observer;
+use crate::journal::replay::{Difference, Replay, Step};
+use crate::journal::segment::{Segment, SkipReason};
 use std::io::{self, Read};
 
 /// One result of replaying a journal: a matching step, a skipped part, or a differing step.

@@ -1,6 +1,6 @@
 //! Compares how evenly the paper's three partitioning strategies spread the load (§6.2, Figure 8).
 
-pub mod plot;
+pub(crate) mod plot;
 
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::ring::{Layout, LayoutError, MAX_PARTITIONS, Member, Ring, Strategy};
@@ -10,9 +10,9 @@ use dynamo_protocol::ring::{Layout, LayoutError, MAX_PARTITIONS, Member, Ring, S
 const TOKENS: [u32; 10] = [2, 4, 8, 16, 32, 64, 128, 256, 512, 1024];
 
 /// The number of nodes in the paper's Figure 8.
-pub const PAPER_MEMBERS: u16 = 30;
+pub(crate) const PAPER_MEMBERS: u16 = 30;
 /// The replication factor N in the paper's Figure 8.
-pub const PAPER_N: u8 = 3;
+pub(crate) const PAPER_N: u8 = 3;
 
 /// The efficiency of strategies 1, 2 and 3 in the paper's Figure 8, for each entry of [`TOKENS`].
 /// The values were read from the figure, to within about 0.005.
@@ -35,44 +35,44 @@ const PAPER: [[f64; 3]; 10] = [
 /// The parameters for comparing the three partitioning strategies. All three are measured on the
 /// same randomly named members.
 #[derive(Clone, Copy, Debug)]
-pub struct Study {
+pub(crate) struct Study {
     /// Number of members, S.
-    pub members: u16,
+    pub(crate) members: u16,
     /// Number of replicas of a key, N.
-    pub n: u8,
+    pub(crate) n: u8,
     /// Number of partitions of strategy 2, Q.
-    pub partitions: u32,
+    pub(crate) partitions: u32,
     /// Number of random rings that are averaged.
-    pub rings: u32,
+    pub(crate) rings: u32,
     /// The seed of the random tokens. It is part of each member's name, and tokens are hashes of
     /// names.
-    pub seed: u64,
+    pub(crate) seed: u64,
 }
 
 /// The efficiency of the three partitioning strategies for one value of T, the number of tokens per
 /// node.
 #[derive(Clone, Copy, Debug)]
-pub struct Point {
+pub(crate) struct Point {
     /// Tokens of a node, T.
-    pub tokens: u32,
+    pub(crate) tokens: u32,
     /// The size of the membership metadata as the paper measures it: nodes times tokens per node
     /// (S*T).
-    pub metadata: u32,
+    pub(crate) metadata: u32,
     /// The mean efficiency of strategies 1, 2 and 3.
-    pub efficiency: [f64; 3],
+    pub(crate) efficiency: [f64; 3],
     /// The efficiencies in the paper's Figure 8; `None` unless the study uses the paper's numbers
     /// of nodes and replicas.
-    pub paper: Option<[f64; 3]>,
+    pub(crate) paper: Option<[f64; 3]>,
 }
 
 impl Study {
     /// The number of rings that are built for each strategy.
-    pub fn steps(&self) -> u64 {
+    pub(crate) fn steps(&self) -> u64 {
         TOKENS.len() as u64 * u64::from(self.rings)
     }
 
     /// Measures the three strategies with each number of tokens. Calls `step` after each ring.
-    pub fn points(&self, step: &dyn Fn()) -> Result<Vec<Point>, LayoutError> {
+    pub(crate) fn points(&self, step: &dyn Fn()) -> Result<Vec<Point>, LayoutError> {
         let points = TOKENS.into_iter().zip(PAPER).map(|(tokens, paper)| {
             let metadata = u32::from(self.members) * tokens;
             let is_paper = (self.members, self.n) == (PAPER_MEMBERS, PAPER_N);
@@ -107,7 +107,7 @@ impl Study {
 
     /// Returns the number of partitions for strategy 3: members times `tokens`, but at most
     /// [`MAX_PARTITIONS`].
-    pub fn owners(&self, tokens: u32) -> u32 {
+    pub(crate) fn owners(&self, tokens: u32) -> u32 {
         (u32::from(self.members) * tokens).min(MAX_PARTITIONS)
     }
 
