@@ -18,7 +18,7 @@ LLVM_PROFILE_FILE=$out/generated.profraw $dynamo check generated --threads 1 >/d
 
 # Generic code, such as `merkle/tree.rs`, is compiled by the checker and would not be counted.
 sources=(src/protocol/{node/{base/{copies,counts,indexes,rings,targets}.rs,change,requests},merkle/compare.rs,quorum.rs}
-    src/protocol/node/{exchange,hints,layouts,marks,reap,refill,replica,start}.rs)
+    src/protocol/node/{exchange,hints,layouts,reap,refill,replica,rollback,start}.rs)
 unreached() {
     "$tools/llvm-cov" export --summary-only $dynamo --instr-profile $out/"$1".profdata "${sources[@]}" |
         jq -r '.data[0] | (.files[] | [(.filename | sub(".*/src/protocol/"; "")), .summary.regions]), ["all", .totals.regions]

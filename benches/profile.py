@@ -20,10 +20,10 @@ GROUPS = (
     ("kernel: waking, waiting and the rest", r"kernel"),
     ("allocating and copying memory", r"mi_|memmove|memset|memcpy|drop_in_place|clone|finish_grow"),
     ("Merkle trees", r"merkle|blake3|trees"),
-    ("reading the log's index", r"Disk|log::|memcmp"),
+    ("reading the log's index", r"Disk|storage::|memcmp"),
     ("ordered maps: timers, requests", r"btree|Timers"),
     ("encodings and checksums", r"serde|postcard|crc32|codec|xxh"),
-    ("the rest of core and shell", r""),
+    ("the rest of core and server", r""),
 )
 
 

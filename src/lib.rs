@@ -1,7 +1,7 @@
 //! Amazon's Dynamo, written once: checked exhaustively, simulated, and run over UDP.
 //!
 //! ```
-//! # #[cfg(feature = "lab")] {
+//! # #[cfg(feature = "verify")] {
 //! use dynamo::{Check, Scenario, Status};
 //!
 //! let text = r#"
@@ -36,7 +36,7 @@
 
 pub use dynamo_protocol as protocol;
 pub use dynamo_udp::client;
-#[cfg(feature = "lab")]
+#[cfg(feature = "verify")]
 pub use {
     dynamo_engine as engine,
     dynamo_models::application::{self, Application},
@@ -51,7 +51,7 @@ pub use {
 /// Asserts at compile time that a production build contains none of the deliberate bugs of the
 /// museum. If the assertion fails, another package in the same build has enabled the feature
 /// `museum` of `dynamo-protocol`. To avoid that, build with `-p dynamo` alone.
-#[cfg(not(feature = "lab"))]
+#[cfg(not(feature = "verify"))]
 const _: () = {
     let mut left = dynamo_protocol::policy::Policy::DECISIONS;
     while let [(_, choices), rest @ ..] = left {

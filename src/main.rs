@@ -4,7 +4,7 @@
 use dynamo_allocator as _;
 
 fn main() -> std::process::ExitCode {
-    #[cfg(feature = "lab")]
+    #[cfg(feature = "verify")]
     dynamo_engine::internal::RELEASE_MEMORY.get_or_init(|| dynamo_allocator::internal::release);
     dynamo_cli::main()
 }

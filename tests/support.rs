@@ -1,5 +1,5 @@
 //! Runs the command `dynamo` for the tests.
-#![cfg_attr(not(feature = "lab"), allow(dead_code))]
+#![cfg_attr(not(feature = "verify"), allow(dead_code))]
 
 pub(crate) use dynamo_harness::internal::{Ended, command, finish};
 pub(crate) use dynamo_harness::*;

@@ -25,7 +25,8 @@
 // | `check/` | chooses the searches for one scenario, and derives its verdicts |
 // | `application/` | turns a user's clients into scenarios, and sums up their checks |
 // | `analyses/` | runs many checks: `--why`, `promises`, `theorems`, `museum`, generated scenarios |
-// | `stateright/` | the Explorer, and the public names of `dynamo-actor` |
+// | `explorer/` | opens Stateright's Explorer with the verdicts of a check |
+// | `stateright.rs` | the public names of the Explorer and of `dynamo-actor` |
 
 #![warn(missing_docs)]
 
@@ -33,6 +34,8 @@
 pub mod analyses;
 pub mod application;
 pub mod check;
+#[cfg(feature = "stateright")]
+mod explorer;
 #[doc(hidden)]
 mod guarantees;
 mod ideal_store;

@@ -1,6 +1,6 @@
 //! Items for the other crates of this project. They are not part of the public API.
 
-use crate::small::{Ghost, Puts};
+use crate::bounded_history::{Ghost, Puts};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use dynamo_protocol::ids::Value;

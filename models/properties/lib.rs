@@ -9,10 +9,10 @@
 //!
 //! The history has two implementations:
 //!
-//! - [`small::Ghost`]: at most 32 writes, as bit sets. It implements the definitions literally. The
+//! - [`bounded_history::Ghost`]: at most 32 writes, as bit sets. It implements the definitions literally. The
 //!   model checker keeps one in every state, so it must be small and quick to copy, compare and
 //!   hash.
-//! - [`long::History`]: any number of writes of many keys. It keeps only what later checks can
+//! - [`history::History`]: any number of writes of many keys. It keeps only what later checks can
 //!   need, so it scales to a simulated week. The simulator and `dynamo torture` use it.
 //!
 //! Both give the same verdicts: `tests/agreement.rs` runs random histories through both.
@@ -26,15 +26,15 @@
 
 extern crate alloc;
 
+#[doc(hidden)]
+pub mod bounded_history;
 pub mod clients;
+#[doc(hidden)]
+pub mod history;
 #[doc(hidden)]
 pub mod internal;
 #[doc(hidden)]
-pub mod linear;
-#[doc(hidden)]
-pub mod long;
+pub mod linearizability;
 mod property;
-#[doc(hidden)]
-pub mod small;
 
 pub use property::{Property, Subject};

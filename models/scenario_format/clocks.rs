@@ -4,7 +4,7 @@
 use super::limits::between;
 use super::table::Table;
 use super::{MAX_NODES, Problem, Scenario, ScenarioError};
-use dynamo_properties::small::MAX_PUTS;
+use dynamo_properties::bounded_history::MAX_PUTS;
 use std::collections::BTreeSet;
 
 /// A clock skew: for each node, the number of ticks by which its clock is ahead.

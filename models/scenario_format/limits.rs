@@ -9,7 +9,7 @@ pub const MAX_NODES: u8 = 7;
 pub const MAX_CLIENTS: usize = 4;
 /// The maximum number of requests that one client can make.
 pub const MAX_STEPS: usize = 8;
-const _: () = assert!(MAX_CLIENTS * MAX_STEPS <= dynamo_properties::small::MAX_PUTS);
+const _: () = assert!(MAX_CLIENTS * MAX_STEPS <= dynamo_properties::bounded_history::MAX_PUTS);
 /// The largest budget of one kind of fault.
 pub const MAX_BUDGET: u8 = 8;
 /// The maximum length of the title.

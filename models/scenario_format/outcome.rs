@@ -5,7 +5,7 @@
 //! `[outcomes]` table of a scenario.
 
 use super::{NodeCondition, Op, Problem, Scenario, Step, Versioning};
-use dynamo_properties::small::Puts;
+use dynamo_properties::bounded_history::Puts;
 use dynamo_protocol::names::{nearest, unknown};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

@@ -22,7 +22,7 @@
 //! A datagram with `count` 0 is an [`Acknowledgement`] for the frame `message id`: `index` is the
 //! first missing piece, and the bits after the header stand for the pieces after it.
 //!
-//! The checksum detects damage only. [`super::seal`] protects against forgery.
+//! The checksum detects damage only. [`super::encryption`] protects against forgery.
 
 pub use super::header::Header;
 

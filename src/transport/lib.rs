@@ -11,7 +11,7 @@
 //! | `uploads` | encodes a large put once, and recognises it early for admission control |
 //! | `window` | congestion control |
 //! | `batching` | decides which datagrams may share a system call |
-//! | [`seal`] | encrypts and authenticates datagrams |
+//! | [`encryption`] | encrypts and authenticates datagrams |
 //! | [`status`], [`scan`] | the content of a status answer, and of a page of keys |
 //! | `notice` | a node's warnings to a client, which are sent with a pong or a reply |
 //! | `alias` | a node's second id, which changes when the node may have forgotten puts |
@@ -28,6 +28,7 @@ pub mod batching;
 pub mod cluster;
 pub mod codec;
 pub mod counters;
+pub mod encryption;
 pub mod endpoint;
 pub mod fragments;
 mod header;
@@ -39,7 +40,6 @@ mod receiver;
 pub mod recent;
 pub mod round_trip;
 pub mod scan;
-pub mod seal;
 pub mod status;
 pub mod traffic;
 pub mod transfers;

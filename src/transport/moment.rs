@@ -3,7 +3,7 @@
 use std::ops::{Add, Sub};
 use std::time::Duration;
 
-/// A point in time. The shell measures it as the time since its driver started.
+/// A point in time. The server measures it as the time since its driver started.
 pub trait Moment: Copy + Ord + Add<Duration, Output = Self> + Sub<Output = Duration> {
     /// Returns the time since `earlier`, or zero if `earlier` is after `self`.
     fn since(self, earlier: Self) -> Duration {

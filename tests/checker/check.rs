@@ -1,5 +1,5 @@
 //! Runs `dynamo check` as a user does.
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::support::{Ended, command, finish};
 use serde_json::Value;

@@ -1,7 +1,7 @@
 //! Tests `--delays` on the command line. The flag limits a search to runs with at most that many
 //! delays, such as late messages.
 
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::support::{command, dynamo, file, finish, out};
 use serde_json::Value;

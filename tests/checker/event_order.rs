@@ -1,7 +1,7 @@
 //! Tests scenarios that restrict the order of events: a fault that lasts while the clients run
 //! (`lasting`), or a request that starts only after another one (`after`).
 
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use dynamo_models::check::{Check, Encoding, Outcome, Report};
 use dynamo_models::scenario::{Property, Scenario, ScenarioError, Switch};

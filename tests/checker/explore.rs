@@ -1,5 +1,5 @@
 //! Runs `dynamo explore` as a user does.
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::support::{Running, command, file, finish};
 use serde_json::Value;

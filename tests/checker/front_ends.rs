@@ -1,7 +1,7 @@
 //! Tests that every front end (`check`, `trace`, the Explorer and the web page) shows the same
 //! verdicts as the library. Together, the tested scenarios use every key of the scenario file
 //! format.
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::checker::explore::Page;
 use crate::support::{command, out, root};

@@ -1,5 +1,5 @@
 //! Runs `dynamo museum` as a user does.
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::support::{complaint, dynamo_with, out};
 

@@ -2,14 +2,14 @@
 //! checker, and tracks the puts in each state. The second is the simulator's history checker. Both
 //! watch the same runs and must reach the same verdicts.
 
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use dynamo_models::check::{Check, Verdict, internal::with_other_owners};
 use dynamo_models::cluster_model::{Action, ClusterModel, Host, Phase, Puts, State};
 use dynamo_models::scenario::{Museum, Property, Scenario, Versioning};
 use dynamo_models::search::Limits;
 use dynamo_models::trace::Trace;
-use dynamo_properties::long::{Begun, History, Write};
+use dynamo_properties::history::{Begun, History, Write};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::policy::Policy;
 use dynamo_protocol::store::{Record, RecordKey};

@@ -1,7 +1,7 @@
 //! Tests the command line as a user would use it: asks whether outcomes are possible, follows the
 //! printed advice, and reads counterexamples.
 
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::support::{dynamo, dynamo_with, file, out, refusal, root};
 use serde_json::Value;

@@ -1,6 +1,6 @@
 //! Tests that an unfinished check reports its partial results: in status lines while it runs, after
 //! Ctrl-C, and in each front end.
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::support::{command, dynamo_with, file, out};
 use dynamo::Limits;

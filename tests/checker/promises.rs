@@ -1,5 +1,5 @@
 //! Runs `dynamo promises` as a user does, and compares it with the table of theorems.
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::support::{dynamo, printed};
 use dynamo_models::analyses::promises::{Promise, table};

@@ -1,6 +1,6 @@
 //! Tests how users put questions to the checker: scenarios with nodes that are down
 //! (`faults.down`), alternative spellings in the input, and the wording of the answers.
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::checker::event_order::{check, is_possible, parse};
 use crate::support::{command, dynamo, dynamo_with, file, finish, out};

@@ -1,7 +1,7 @@
 //! Tests how `dynamo check` and `dynamo promises` are split into parts (`--shard`), and how
 //! `dynamo merge` combines the results. Also tests the files in `deploy/` that run the parts as
 //! array jobs.
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::support::{DYNAMO, dynamo_in, out, without_status};
 use serde_json::Value;

@@ -1,5 +1,5 @@
 //! Runs `dynamo theorems` as a user does.
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::support::{dynamo_with, out};
 use std::path::Path;

@@ -1,6 +1,6 @@
 //! Runs `dynamo trace` as a user does.
 
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::support::{command, file, finish};
 use dynamo_models::scenario::{Mechanism, Scenario};

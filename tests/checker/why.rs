@@ -1,6 +1,6 @@
 //! Tests `dynamo check --why`, and the flags with which an operator describes a real cluster, such
 //! as its zones and the nodes that are down.
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::support::{
     Cluster, DYNAMO, dynamo, dynamo_with, file, out, patient, refusal, wait_until,

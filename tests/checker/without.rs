@@ -1,7 +1,7 @@
 //! Tests the flag `--without`, which removes parts of a scenario. It must not hide a violation, and
 //! must have the same meaning in `check`, `trace` and `explore`.
 
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::support::{command, file, finish};
 

@@ -1,6 +1,6 @@
 //! Tests that the TOML table `[cluster]` has the same meaning in a scenario and in a node's
 //! configuration file. Otherwise a node could run with settings other than the checked ones.
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::support::{dynamo, dynamo_in, printed, refusal};
 use dynamo_models::cluster_model::ClusterModel;

@@ -1,6 +1,6 @@
 //! Tests the commands that a new user tries first. They must find a planted bug, accept the flags
 //! that a user would guess, and print short answers.
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::support::{dynamo, dynamo_in, out, printed, refusal};
 

@@ -52,7 +52,7 @@ fn errors_are_json_where_the_output_is() {
 }
 
 #[test]
-#[cfg(feature = "lab")]
+#[cfg(feature = "verify")]
 fn help_leads_with_check_explore_and_launch_and_tells_similar_verbs_apart() {
     let all = help("");
     assert!(all.lines().next().is_some_and(|line| line.contains("Stateright")), "{all}");
@@ -65,7 +65,7 @@ fn help_leads_with_check_explore_and_launch_and_tells_similar_verbs_apart() {
 }
 
 #[test]
-#[cfg(feature = "lab")]
+#[cfg(feature = "verify")]
 fn short_help_fits_one_screen_and_long_help_has_headings() {
     for verb in ["check", "explore", "promises", "cluster"] {
         let short = String::from_utf8(dynamo(&format!("{verb} -h")).stdout).expect("text is UTF-8");

@@ -1,6 +1,6 @@
 //! Tests how commands treat unusual input. They must accept reasonable input, warn about doubtful
 //! input, and refuse impossible input.
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::support::{Cluster, DYNAMO, dynamo, dynamo_in, out, patient, printed, refusal};
 use serde_json::{Value, json};

@@ -1,6 +1,6 @@
 //! Fuzzes all file parsers (readers) with mutated files. A parser may accept or reject a file, but
 //! must not panic.
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::support::{Cluster, dynamo, dynamo_in, out, patient, root};
 use dynamo::Scenario;
@@ -10,7 +10,7 @@ use dynamo_fixtures::mutate::Mutator;
 use dynamo_fixtures::sample::seeds;
 use dynamo_protocol::versions::Versioning;
 use dynamo_testbed::histories::{Assumed, History};
-use dynamo_transport::seal::{Role, Secret, Secrets};
+use dynamo_transport::encryption::{Role, Secret, Secrets};
 use dynamo_udp::internal::ConfigFile;
 use dynamo_udp::local::Plan;
 use std::fs;

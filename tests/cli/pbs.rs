@@ -1,5 +1,5 @@
 //! Runs `dynamo pbs` as a user does.
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::support::{dynamo_in, printed, refusal};
 use serde_json::Value;

@@ -1,6 +1,6 @@
 //! Tests how commands handle SIGINT and SIGTERM. The first signal makes a command stop cleanly, and
 //! a second one makes it exit at once.
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::support::{DYNAMO, out, root, wait_until};
 use rustix::process::{Pid, Signal, kill_process};

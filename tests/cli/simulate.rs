@@ -1,5 +1,5 @@
 //! Runs `dynamo simulate` and `dynamo merge` as a user does.
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::support::{self, command, dynamo_in, finish, printed};
 use serde_json::Value;

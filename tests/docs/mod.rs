@@ -19,7 +19,7 @@
 //! A command that ends with ` &` keeps running in the background. The test replaces the ports 7400
 //! to 7409 in a page by other ports, so that it does not disturb a cluster that you are running.
 
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 #![allow(unreachable_pub, reason = "a test has no users")]
 
 mod applications;

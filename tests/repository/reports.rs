@@ -1,7 +1,7 @@
 //! Tests that the commands quoted in `reports/` are valid: their subcommands, flags, packages,
 //! tests and benchmarks must exist. The commands are not run, because some take hours. Also
 //! tests that each report, or each of its sections, names exactly one commit.
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::support::root;
 use std::collections::BTreeSet;

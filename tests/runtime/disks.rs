@@ -1,5 +1,5 @@
 //! Tests nodes on bad disks: damage, restored backups, power cuts, deleted folders, full disks.
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::support::{Cluster, Signal, wait_until};
 use dynamo_protocol::ids::{Key, Value};

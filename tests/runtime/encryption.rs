@@ -1,13 +1,13 @@
 //! Tests real nodes that encrypt and authenticate (seal) their datagrams. The tests that need no
-//! socket are in `src/transport/seal/tests.rs`.
+//! socket are in `src/transport/encryption/tests.rs`.
 
 use crate::support::{Cluster, PATIENCE, patient, wait_until};
 use dynamo_client::wire::caller::Caller;
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
 use dynamo_protocol::message::{AnyLayout, Operation, Request};
 use dynamo_transport::codec::{self, Datagram, Frame};
+use dynamo_transport::encryption::{Encryption, MAX_SEALED_BYTES};
 use dynamo_transport::leg::Leg;
-use dynamo_transport::seal::{MAX_SEALED_BYTES, Seal};
 use dynamo_udp::client::{Client, Key, Read, Secrets, Value};
 use std::net::{SocketAddr, UdpSocket};
 use std::time::{Duration, Instant};
@@ -44,7 +44,7 @@ fn no_wrong_datagram_gets_in_and_each_costs_its_counter() {
     let mut cluster = sealed();
     let (node, now) = (cluster.address(0), Duration::ZERO);
     let (line, stranger) = (socket(node), socket(node));
-    let mut seal = Seal::new(of_clients(&cluster), 77, [7; 32]);
+    let mut seal = Encryption::new(of_clients(&cluster), 77, [7; 32]);
     (1..=3).for_each(|number| {
         seal.send(Datagram { to: node, leg: Leg::Acknowledgement, bytes: put(number) }, now)
     });

@@ -1,7 +1,7 @@
 //! Tests that real nodes refuse settings that let tombstones and hints expire. Only the model
 //! supports expiry.
 
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::support::{Cluster, DYNAMO, refused};
 use dynamo::{Check, Scenario};

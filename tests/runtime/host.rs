@@ -42,7 +42,7 @@ fn a_full_node_compacts_its_log_without_writes() {
     cluster.restart(0);
     wait_until("a small log", || log_bytes(&cluster, 0) < 1 << 20);
     cluster.stop(0);
-    #[cfg(feature = "lab")]
+    #[cfg(feature = "verify")]
     cluster.succeeds("audit j");
     cluster.restart(0);
     assert_eq!(cluster.values(0, "k"), ["last"]);
@@ -80,7 +80,7 @@ fn full_nodes_take_deletes_and_give_the_room_back() {
     assert!(code != Some(0) && said.contains("the disk is full on n0 n1;"), "{said}");
     wait_until("small logs", || (0..3).all(|node| log_bytes(&cluster, node) < 2 << 20));
     cluster.stop(0);
-    #[cfg(feature = "lab")]
+    #[cfg(feature = "verify")]
     cluster.succeeds("audit j");
 }
 

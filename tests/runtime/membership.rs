@@ -1,5 +1,5 @@
 //! Tests clusters of real processes whose membership changes.
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::support::{Cluster, Signal, free_address, key, wait_until};
 use dynamo_protocol::ids::{Key, Value};

@@ -1,5 +1,5 @@
 //! Tests clusters of real processes whose N, R and W change.
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::support::{Cluster, key, wait_until};
 use dynamo_protocol::settings::{ReadRepair, Settings};
@@ -238,6 +238,6 @@ fn a_change_of_one_idle_node_ends() {
         cluster.succeeds("admin commit --wait 30");
     }
     cluster.stop(0);
-    #[cfg(feature = "lab")]
+    #[cfg(feature = "verify")]
     cluster.succeeds("audit j");
 }

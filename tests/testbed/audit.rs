@@ -1,5 +1,5 @@
 //! Runs `dynamo audit` on the journals of real nodes.
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::support::{Cluster, command};
 use dynamo_models::cluster_model::Disk;

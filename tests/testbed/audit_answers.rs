@@ -1,6 +1,6 @@
 //! Tests that `dynamo audit` reports "holds" only if it could check every answer to a client.
 //! Skewed clocks and incomplete journals must not hide a violation.
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::support::{Cluster, patient};
 use crate::testbed::audit::{audit, journal_of, segments};

@@ -1,6 +1,6 @@
 //! Runs `dynamo audit --history` on history files in the formats that other programs and people
 //! write.
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use crate::support::{command, finish};
 use serde_json::Value;

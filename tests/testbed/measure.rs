@@ -1,6 +1,6 @@
 //! Measures stale reads on real nodes with injected latency. Also runs `dynamo measure` as a user
 //! does.
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use dynamo_latency::{Delay, Latency};
 use dynamo_testbed::measure::{Options, Report, run};

@@ -1,7 +1,7 @@
 //! Replays the model checker's traces in the simulator and on real processes. Also tests that a
 //! replay detects bugs.
 
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::Scenario;

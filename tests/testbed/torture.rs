@@ -1,6 +1,6 @@
 //! Tests that a cluster loses no acknowledged write when messages are lost, nodes crash and a disk
 //! fails. Also tests that this check can detect a loss.
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 use dynamo_protocol::settings::ReadRepair;
 use dynamo_testbed::torture::plan::Options;

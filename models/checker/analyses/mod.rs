@@ -8,13 +8,13 @@
 //! | `ways` | the search for minimal sets of faults, which `promises` and `theorems` use |
 //! | `why` | the single changes to a scenario, such as another setting, that reverse a verdict |
 //! | `museum` | known bugs of Dynamo-like stores, each with a scenario that shows it |
-//! | `families` | randomly generated scenarios, tested by seeded runs |
+//! | `generator` | randomly generated scenarios, tested by seeded runs |
 //! | `incident` | reduces a violation in a long run to a shortest counterexample |
 //! | `moment` | turns the state of a key in a real cluster into a scenario |
 //! | `situation` | compares the steps of real nodes with those of a state space |
 //! | `internal` | items for our other crates |
 
-pub mod families;
+pub mod generator;
 pub mod incident;
 #[doc(hidden)]
 pub mod internal;

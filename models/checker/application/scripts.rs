@@ -8,7 +8,7 @@ use super::{ApplicationError, Failed};
 use crate::scenario::internal::{UNTITLED, has_questions};
 use crate::scenario::{ClientOutcome, MAX_KEY_CHARS, Scenario};
 use crate::trace::{Event, Trace};
-use dynamo_properties::small::MAX_PUTS;
+use dynamo_properties::bounded_history::MAX_PUTS;
 use dynamo_protocol::internal::PutResult;
 use dynamo_protocol::message;
 use std::collections::{BTreeMap, BTreeSet};

@@ -11,7 +11,7 @@
 use super::narrowed::Narrowed;
 use crate::packed::{PackedAction, PackedState};
 use dynamo_engine::{self as engine, Goal, Known, Marks, Space, Spent};
-use dynamo_properties::small::Puts;
+use dynamo_properties::bounded_history::Puts;
 use dynamo_scenario::Kind;
 
 pub(crate) struct Withholding<'a> {

@@ -1,8 +1,8 @@
 //! Tests that the two history implementations, `small` and `long`, give the same verdicts on random
 //! histories of one key.
 
-use dynamo_properties::long::{Begun, History, Write};
-use dynamo_properties::small::{Ghost, MAX_PUTS, Puts};
+use dynamo_properties::bounded_history::{Ghost, MAX_PUTS, Puts};
+use dynamo_properties::history::{Begun, History, Write};
 use proptest::prelude::*;
 
 /// One random event of a history. A `usize` field selects a put, modulo the number of puts called

@@ -2,10 +2,10 @@
 //! which examine the whole history. The histories come from a random store that sometimes returns
 //! stale values and sometimes loses writes.
 
+use dynamo_properties::bounded_history::{Ghost, MAX_PUTS, Phase, Puts};
 use dynamo_properties::clients::{Event, EventKind, Judge, Name, Operation, Store, Verdict};
-use dynamo_properties::long::{History, Write};
-use dynamo_properties::small::{Ghost, MAX_PUTS, Phase, Puts};
-use dynamo_properties::{Property, linear};
+use dynamo_properties::history::{History, Write};
+use dynamo_properties::{Property, linearizability};
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -257,7 +257,7 @@ impl World {
     fn is_linearizable(&mut self) -> Option<bool> {
         let ghost = self.ghost.as_mut()?;
         ghost.reaped = puts(&self.deletes);
-        let judge = linear::Judge {
+        let judge = linearizability::Judge {
             ghost,
             put_of: &|operation| self.puts.get(&operation).copied(),
             of_key: &|_| true,

@@ -1,6 +1,6 @@
 //! Tests the analyses that run many checks, such as `promises`, `museum` and `--why`.
 
-mod families;
+mod generator;
 mod incident;
 mod moment;
 pub(crate) mod museum;

@@ -1,8 +1,8 @@
 //! Tests that a reported counterexample has no unnecessary fault: without any one of its faults,
 //! the run no longer violates the property.
 
-use dynamo_models::analyses::families::internal::Draw;
-use dynamo_models::analyses::families::sample;
+use dynamo_models::analyses::generator::internal::Draw;
+use dynamo_models::analyses::generator::sample;
 use dynamo_models::check::{Check, Report, Verdict};
 use dynamo_models::cluster_model::{Action, ClusterModel};
 use dynamo_models::scenario::{Property, Scenario};

@@ -1,7 +1,7 @@
 //! Builds a copy of the workspace with all deliberate mistakes planted in its source. At run time,
 //! an environment variable enables one of the mistakes.
 
-use crate::list::{CHECK, CLIENT, CORE, Mistake, REDUCTIONS, SHELL, TRANSPORT};
+use crate::list::{CHECK, CLIENT, CORE, Mistake, REDUCTIONS, SERVER, TRANSPORT};
 use crate::weave::{Place, find, weave};
 use dynamo_models::clock::Instant;
 use std::collections::BTreeMap;
@@ -37,9 +37,9 @@ const PARTS: [&str; 9] = [
 ];
 
 /// Returns the source files in which bugs can be planted: those of the protocol core, of the node
-/// around it (the shell), of the transport, of the client, and of the state-space reductions. Tests are excluded.
+/// around it (the server), of the transport, of the client, and of the state-space reductions. Tests are excluded.
 pub(crate) fn sources(workspace: &Path) -> Vec<(String, String)> {
-    let parts = [CORE, REDUCTIONS, SHELL, TRANSPORT, CLIENT, CHECK].concat();
+    let parts = [CORE, REDUCTIONS, SERVER, TRANSPORT, CLIENT, CHECK].concat();
     let files = parts.into_iter().map(|folder| walk(&workspace.join(folder)));
     let mut sources = Vec::new();
     for file in files.flatten() {

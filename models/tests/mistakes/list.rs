@@ -46,9 +46,9 @@ impl Mistake {
     pub(crate) fn paths(&self) -> &'static [&'static str] {
         match self.caught_by {
             Catcher::Reductions => REDUCTIONS,
-            Catcher::Simulator => const { &[CORE[0], SHELL[0], TRANSPORT[0]] },
+            Catcher::Simulator => const { &[CORE[0], SERVER[0], TRANSPORT[0]] },
             Catcher::Verdicts => CHECK,
-            Catcher::Copies | Catcher::Library => const { &[SHELL[0], TRANSPORT[0], CLIENT[0]] },
+            Catcher::Copies | Catcher::Library => const { &[SERVER[0], TRANSPORT[0], CLIENT[0]] },
             _ => CORE,
         }
     }
@@ -56,8 +56,8 @@ impl Mistake {
 
 /// The folder of the core's sources.
 pub(crate) const CORE: &[&str] = &["src/protocol"];
-/// The folder of the shell's sources. The shell is the part of a node that wraps the core.
-pub(crate) const SHELL: &[&str] = &["src/runtime/server"];
+/// The folder of the server's sources. The server is the part of a node that wraps the core.
+pub(crate) const SERVER: &[&str] = &["src/runtime/server"];
 /// The folder of the transport, which the node and the client share.
 pub(crate) const TRANSPORT: &[&str] = &["src/transport"];
 /// The folder of the client library.

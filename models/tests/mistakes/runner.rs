@@ -24,7 +24,7 @@ use dynamo_models::cluster_model::internal::{KnownGossip, RealPuts, coarse, coar
 use dynamo_models::cluster_model::placements::Placements;
 use dynamo_models::cluster_model::{Abstraction, ClusterModel};
 use dynamo_models::search::{Exhaust as _, Limits, Threads};
-use dynamo_models::analyses::families::internal::draws;
+use dynamo_models::analyses::generator::internal::draws;
 use dynamo_models::scenario::{Property, Scenario, Tier};
 use dynamo_models::trace::{Trace, text::text};
 use std::collections::BTreeMap;

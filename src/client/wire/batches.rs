@@ -15,7 +15,7 @@ use super::socket::{Received, Socket, count_failure};
 use dynamo_transport::batching::Batching;
 use dynamo_transport::codec::MAX_DATAGRAM_BYTES;
 use dynamo_transport::counters::Counters;
-use dynamo_transport::seal::MAX_SEALED_BYTES;
+use dynamo_transport::encryption::MAX_SEALED_BYTES;
 use mio::net::UdpSocket;
 use nix::libc::{in_addr, in_pktinfo, in6_addr, in6_pktinfo};
 use nix::sys::socket::{

@@ -8,9 +8,9 @@ use dynamo_protocol::membership::{Command, LayoutHash, View};
 use dynamo_protocol::message::{Answer, Request};
 use dynamo_transport::alias::PingFor;
 use dynamo_transport::codec::{Frame, Refused};
+use dynamo_transport::encryption::{Encryption, Secrets};
 use dynamo_transport::endpoint::{Endpoint, QUEUE_BYTES};
 use dynamo_transport::notice::Notice;
-use dynamo_transport::seal::{Seal, Secrets};
 use dynamo_transport::status::{Digests, Status};
 use dynamo_transport::uploads::PutBody;
 use rustix::event::{PollFd, PollFlags, poll};
@@ -105,8 +105,9 @@ impl Caller {
     /// Encrypts and authenticates all datagrams with `secrets`, if they are given.
     #[must_use]
     pub fn sealed(mut self, secrets: Option<&Secrets>) -> Caller {
-        let seal = |secrets: &Secrets| Seal::new(secrets.clone(), rand::random(), rand::random());
-        self.endpoint.seal = secrets.map(seal).map(Box::new);
+        let encryption =
+            |secrets: &Secrets| Encryption::new(secrets.clone(), rand::random(), rand::random());
+        self.endpoint.encryption = secrets.map(encryption).map(Box::new);
         self
     }
 
@@ -254,7 +255,8 @@ impl Caller {
         timeout: Duration,
         wanted: impl Fn(Frame) -> Option<T>,
     ) -> Result<Option<T>> {
-        let is_open = |it: &Caller| it.endpoint.seal.as_ref().is_none_or(|it| it.has_channel(node));
+        let is_open =
+            |it: &Caller| it.endpoint.encryption.as_ref().is_none_or(|it| it.has_channel(node));
         let (mut deadline, mut was_open) = (system::now() + timeout, is_open(self));
         loop {
             match self.receive(deadline)? {

@@ -5,7 +5,7 @@
 
 use dynamo_transport::codec::Datagram;
 use dynamo_transport::counters::Counters;
-use dynamo_transport::seal::MAX_SEALED_BYTES;
+use dynamo_transport::encryption::MAX_SEALED_BYTES;
 use mio::net::UdpSocket;
 use std::io::{ErrorKind, Result};
 use std::net::{IpAddr, SocketAddr, SocketAddrV6};

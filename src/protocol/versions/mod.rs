@@ -26,7 +26,7 @@ use alloc::{
 use core::fmt;
 use serde::{Deserialize, Serialize};
 
-/// A timestamp from the shell's clock. The core never reads a clock. It only compares stamps, and
+/// A timestamp from the server's clock. The core never reads a clock. It only compares stamps, and
 /// creates stamps that are higher than those it has seen.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,

@@ -158,7 +158,7 @@ impl Delays {
             // same time.
             (Delay::Exchange, _) => ms(lengths.exchange_ms).mul_f64(0.5 + chance),
             (Delay::Reap, _) => ms(lengths.reap_ms),
-            // This delay is not used for each peer separately. The shell has one gossip clock for
+            // This delay is not used for each peer separately. The server has one gossip clock for
             // all peers (`gossip.rs`).
             (Delay::Gossip, _) => ms(lengths.gossip_ms),
             (Delay::Settle, _) => ms(lengths.settle_ms),

@@ -10,7 +10,7 @@
 //! Sending a datagram before its commit would acknowledge a write that a crash can still lose. Do
 //! not override the methods that fix this order.
 
-use crate::node::{Now, Shell};
+use crate::node::{Now, Server};
 use dynamo_protocol::store::Store;
 use dynamo_transport::codec::Datagram;
 
@@ -23,12 +23,12 @@ pub enum Commit {
     Pending,
 }
 
-/// Provides a [`Shell`] with a clock, a network and a disk.
+/// Provides a [`Server`] with a clock, a network and a disk.
 pub trait Driver {
     /// A failure of the disk or the socket. The node must stop, and sends nothing more.
     type Error;
 
-    fn shell(&mut self) -> &mut Shell;
+    fn server(&mut self) -> &mut Server;
 
     fn now(&self) -> Now;
 
@@ -44,12 +44,12 @@ pub trait Driver {
     }
 
     /// Whether the driver has read all datagrams that have arrived. The event loop passes the
-    /// result to [`Shell::tick`].
+    /// result to [`Server::tick`].
     fn is_drained(&self) -> bool {
         true
     }
 
-    /// Runs one iteration of the event loop. First `receive` passes the inputs to the shell, then
+    /// Runs one iteration of the event loop. First `receive` passes the inputs to the server, then
     /// the due timers fire.
     fn iterate(
         &mut self,
@@ -58,7 +58,7 @@ pub trait Driver {
         self.iterate_without_timers(|driver| {
             receive(driver)?;
             let is_drained = driver.is_drained();
-            driver.shell().tick(is_drained);
+            driver.server().tick(is_drained);
             Ok(())
         })
     }
@@ -70,7 +70,7 @@ pub trait Driver {
         receive: impl FnOnce(&mut Self) -> Result<(), Self::Error>,
     ) -> Result<(), Self::Error> {
         let now = self.now();
-        self.shell().begin(now);
+        self.server().begin(now);
         receive(self)?;
         self.commit_and_send()
     }
@@ -88,20 +88,20 @@ pub trait Driver {
     /// Sends the datagrams that have waited for the commit.
     fn release(&mut self) {
         let at = self.now().at;
-        self.shell().release(at);
+        self.server().release(at);
         send_ready(self);
     }
 }
 
 fn send_ready(driver: &mut (impl Driver + ?Sized)) {
-    while let Some(datagram) = driver.shell().next_datagram() {
+    while let Some(datagram) = driver.server().next_datagram() {
         driver.send(datagram);
     }
 }
 
 /// A driver with a fixed time, which collects outgoing datagrams in `sent`.
 pub struct InMemory<'a, S, E> {
-    pub shell: &'a mut Shell<S>,
+    pub server: &'a mut Server<S>,
     pub now: Now,
     pub commit: fn(&mut S) -> Result<Commit, E>,
     pub sent: &'a mut Vec<Datagram>,
@@ -110,8 +110,8 @@ pub struct InMemory<'a, S, E> {
 impl<S: Store, E> Driver for InMemory<'_, S, E> {
     type Error = E;
 
-    fn shell(&mut self) -> &mut Shell {
-        self.shell
+    fn server(&mut self) -> &mut Server {
+        self.server
     }
 
     fn now(&self) -> Now {
@@ -123,6 +123,6 @@ impl<S: Store, E> Driver for InMemory<'_, S, E> {
     }
 
     fn commit(&mut self) -> Result<Commit, E> {
-        (self.commit)(self.shell.node_mut().store_mut())
+        (self.commit)(self.server.node_mut().store_mut())
     }
 }

@@ -1,6 +1,6 @@
 //! Decides when a node gossips, and with which peer (paper §4.8: each second with a random one).
 //!
-//! The core sets a gossip timer for every member. The shell replaces these timers with one clock,
+//! The core sets a gossip timer for every member. The server replaces these timers with one clock,
 //! and picks one random peer at each tick. With the adaptive pace, the interval halves at each tick
 //! while the membership changes, down to [`FASTEST`], and doubles again afterwards.
 

@@ -7,7 +7,8 @@ pub use crate::sources::Sources;
 
 use crate::admin::survey::Survey;
 use crate::file::BadFile;
-use crate::log::{Generation, Log, Opened, files::Files};
+use crate::storage::files::Files;
+use crate::storage::{Generation, Log, Opened};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::settings::BadSetting;
 use dynamo_protocol::store::{Record, RecordKey};
@@ -21,10 +22,10 @@ use std::net::SocketAddr;
 use std::ops::Bound;
 use std::path::Path;
 
-/// Returns whether the socket may send the last datagram from [`crate::Shell::next_datagram`] in
+/// Returns whether the socket may send the last datagram from [`crate::Server::next_datagram`] in
 /// one batch with other datagrams.
-pub fn last_batching_of_node(shell: &crate::Shell) -> Batching {
-    shell.endpoint.batching
+pub fn last_batching_of_node(server: &crate::Server) -> Batching {
+    server.endpoint.batching
 }
 
 /// Decodes the frames of an unfragmented datagram. Skips the cluster id (stamp), if the datagram
@@ -106,6 +107,6 @@ pub fn compare_keys(survey: &mut Survey, is_deep: bool, ask: &mut AskPages<'_>) 
 
 /// Whether the node is a former member that does not deliver its hints, because the addresses in
 /// its configuration file contradict the layout. The node logs a warning about that file.
-pub fn withholds_hints(shell: &crate::Shell) -> bool {
-    shell.withholds_hints()
+pub fn withholds_hints(server: &crate::Server) -> bool {
+    server.withholds_hints()
 }

@@ -1,5 +1,5 @@
 //! A whole node without I/O (sans-I/O), shared by real and simulated clusters. A driver sends and
-//! receives the datagrams of a `Shell`, gives it the time, and commits its store.
+//! receives the datagrams of a `Server`, gives it the time, and commits its store.
 //!
 //! The modules serve the project's own drivers, and are not a library API.
 //!
@@ -14,7 +14,7 @@
 //! | `admission` | which requests are refused under load, and how long bulk work waits |
 //! | `metrics` | all metrics for Prometheus |
 //! | `admin` | what an operator concludes from the status of all nodes |
-//! | `log` | the store: an append-only log |
+//! | `storage` | the storage engine: a write-ahead log |
 //! | `trees` | a store whose Merkle trees are in memory |
 //! | `cluster`, `file` | the table `[cluster]`, and files that contain it |
 #![warn(missing_docs)]
@@ -38,17 +38,17 @@ pub mod gossip;
 #[doc(hidden)]
 pub mod internal;
 #[doc(hidden)]
-pub mod log;
-#[doc(hidden)]
 pub mod metrics;
 mod names;
 #[doc(hidden)]
 pub mod node;
 mod sources;
 #[doc(hidden)]
+pub mod storage;
+#[doc(hidden)]
 pub mod timers;
 #[doc(hidden)]
 pub mod trees;
 
 #[doc(hidden)]
-pub use node::Shell;
+pub use node::Server;

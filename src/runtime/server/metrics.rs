@@ -1,6 +1,6 @@
 //! Records the latencies of a node's answers, and formats all its metrics for Prometheus.
 
-use crate::log::Usage;
+use crate::storage::Usage;
 use dynamo_protocol::message::Answer;
 use dynamo_transport::counters::Counters;
 use std::fmt::{Display, Write as _};

@@ -5,7 +5,7 @@
 //! from the address that it asked, and members accept a member's messages only from an address that
 //! they know. So a node sends from the local address at which the receiver last contacted it.
 
-use crate::Shell;
+use crate::Server;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
@@ -39,12 +39,12 @@ impl<A: Copy> Sources<A> {
 
     /// Returns the source address for a datagram to `to`. `None` means the node's own address.
     ///
-    /// First forgets the entries of members whose messages the shell has dropped for a wrong source
+    /// First forgets the entries of members whose messages the server has dropped for a wrong source
     /// address. Two members may each have contacted the other at an outdated address. Both then
     /// answer from these addresses and drop each other's messages, until one sends from its own
     /// address again.
-    pub fn choose(&mut self, to: SocketAddr, shell: &mut Shell) -> Option<A> {
-        for member in shell.take_misheard() {
+    pub fn choose(&mut self, to: SocketAddr, server: &mut Server) -> Option<A> {
+        for member in server.take_misheard() {
             for map in &mut self.called {
                 map.remove(&without_scope(member));
             }

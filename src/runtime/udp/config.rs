@@ -17,8 +17,8 @@ use dynamo_server::delays::Lengths;
 use dynamo_server::file::BadFile;
 use dynamo_server::gossip::Pace;
 use dynamo_server::node::About;
+use dynamo_transport::encryption::{Role, Secrets};
 use dynamo_transport::endpoint::QUEUE_BYTES;
-use dynamo_transport::seal::{Role, Secrets};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -248,7 +248,7 @@ impl NodeConfig {
         }
     }
 
-    /// Returns the settings for the node's `Shell`, which is the node's logic without any I/O.
+    /// Returns the settings for the node's `Server`, which is the node's logic without any I/O.
     pub fn about(&self, protocol: Arc<Config>, id: NodeId) -> Result<About> {
         Ok(About {
             me: self.me()?.member(id),

@@ -1,6 +1,6 @@
 //! The files of a node's log.
 
-use dynamo_server::log::files::Files;
+use dynamo_server::storage::files::Files;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{Error, Result};

@@ -15,9 +15,9 @@ use super::recording::RecordedDisk;
 use dynamo_client::internal::{Host, LOOK_UP_EVERY, choose_address};
 use dynamo_client::wire::caller::{Caller, PING_TIMEOUT};
 use dynamo_protocol::membership::{LayoutHash, Membership};
-use dynamo_server::Shell;
+use dynamo_server::Server;
 use dynamo_server::internal::resolve_host;
-use dynamo_transport::seal::Secrets;
+use dynamo_transport::encryption::Secrets;
 use dynamo_transport::status::{Digests, Members};
 use mio::Waker;
 use std::collections::BTreeMap;
@@ -129,22 +129,22 @@ impl Hosts {
         })
     }
 
-    /// Passes the members' latest resolved addresses to `shell`. Returns true if the founding
+    /// Passes the members' latest resolved addresses to `server`. Returns true if the founding
     /// members have chosen a different initial layout than this node. The caller must then restart
     /// the protocol core with [`Hosts::config`].
-    pub(super) fn tell(&mut self, shell: &mut Shell<RecordedDisk>) -> bool {
+    pub(super) fn tell(&mut self, server: &mut Server<RecordedDisk>) -> bool {
         let mut shared = locked(&self.shared);
         if !std::mem::take(&mut shared.has_news) {
             return false;
         }
-        let Some(membership) = shell.node().membership().cloned() else { return false };
+        let Some(membership) = server.node().membership().cloned() else { return false };
         for (name, address) in &shared.addresses {
-            resolve_host(shell, name, *address);
+            resolve_host(server, name, *address);
         }
         shared.has_changed = membership.version() > 0 || membership.change().is_some();
         let winner = shared.winner.take().filter(|_| !shared.has_changed);
         let winner = winner.filter(|winner| *winner != founding_of(&self.config));
-        // A restarted core gets a new shell, which must be given the addresses again.
+        // A restarted core gets a new server, which must be given the addresses again.
         shared.has_news = winner.is_some();
         drop(shared);
         winner.inspect(|winner| self.adopt(winner)).is_some()

@@ -1,12 +1,12 @@
 //! The production node: the protocol core behind a UDP socket, with its records in a log on disk.
 //!
-//! The node's logic is in [`dynamo_server::Shell`]. One thread in this crate receives datagrams,
+//! The node's logic is in [`dynamo_server::Server`]. One thread in this crate receives datagrams,
 //! commits all writes of an event-loop iteration together, and then sends the answers. If a commit
 //! or a read fails, the process exits and sends nothing.
 //!
 //! | module | purpose |
 //! |---|---|
-//! | `server`, `gather`, `stop`, `probe` | the event loop, its group commit, how it ends, and how it is asked for metrics |
+//! | `event_loop`, `gather`, `stop`, `probe` | the event loop, its group commit, how it ends, and how it is asked for metrics |
 //! | `stepped` | a node that takes one step at a time, for replays |
 //! | `start`, `founding` | checks that the disk belongs to this node and this cluster |
 //! | [`disk`], `files`, `format`, `room` | the store: its log on a disk, its format, free space |
@@ -26,6 +26,7 @@ pub mod carrier;
 pub mod config;
 mod config_file;
 pub mod disk;
+mod event_loop;
 pub mod faults;
 mod files;
 mod format;
@@ -42,7 +43,6 @@ mod probe;
 mod recording;
 mod replace;
 mod room;
-mod server;
 mod socket;
 #[doc(hidden)]
 pub mod start;
@@ -52,8 +52,8 @@ mod stop;
 mod watermark;
 
 pub use dynamo_client as client;
+pub use event_loop::UdpServer;
 pub use probe::Probe;
-pub use server::Server;
 pub use stop::Stopper;
 
 /// Why a node does not start, or has to stop.

@@ -2,13 +2,13 @@
 //! proves that the loop is running.
 
 use super::recording::RecordedDisk;
-use dynamo_server::Shell;
+use dynamo_server::Server;
 use dynamo_server::metrics::Metrics;
 use mio::Waker;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::Duration;
 
-/// Asks a [`Server`](super::Server) for its metrics.
+/// Asks a [`UdpServer`](super::UdpServer) for its metrics.
 #[derive(Clone)]
 pub struct Probe {
     shared: Arc<(Mutex<Question>, Condvar)>,
@@ -36,12 +36,12 @@ impl Probe {
         question.answer.clone().filter(|_| !question.is_open)
     }
 
-    pub(super) fn answer(&self, shell: &Shell<RecordedDisk>) {
+    pub(super) fn answer(&self, server: &Server<RecordedDisk>) {
         let mut question = self.shared.0.lock().unwrap_or_else(PoisonError::into_inner);
         if question.is_open {
-            let disk = shell.node().store();
+            let disk = server.node().store();
             let free_bytes = disk.free_mib().map(|mib| mib << 20);
-            let metrics = shell.metrics().with_disk(disk.log().usage(), free_bytes);
+            let metrics = server.metrics().with_disk(disk.log().usage(), free_bytes);
             *question = Question { is_open: false, answer: Some(metrics) };
             self.shared.1.notify_all();
         }

@@ -9,7 +9,7 @@
 use super::disk::STORE;
 use super::files::{LogFiles, sync_folder};
 use dynamo_protocol::store::{Record, RecordKey};
-use dynamo_server::log::{Generation, Log};
+use dynamo_server::storage::{Generation, Log};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};

@@ -8,7 +8,7 @@ use super::faults::{FaultConfig, Faults};
 use dynamo_client::internal::BatchSocket;
 use dynamo_client::wire::socket::Received;
 use dynamo_protocol::ids::NodeId;
-use dynamo_server::Shell;
+use dynamo_server::Server;
 use dynamo_server::internal::Sources;
 use dynamo_transport::batching::Batching;
 use dynamo_transport::codec::Datagram;
@@ -119,15 +119,15 @@ impl Socket {
 
     /// Queues a datagram for sending, unless fault injection drops or delays it. A queued datagram
     /// is sent at the latest by the next [`Socket::flush`].
-    pub(super) fn queue(&mut self, datagram: Datagram, batching: Batching, shell: &mut Shell) {
+    pub(super) fn queue(&mut self, datagram: Datagram, batching: Batching, server: &mut Server) {
         let Datagram { to, leg, bytes } = datagram;
-        let latency = match self.faults.as_mut().filter(|_| shell.trusts(to)) {
+        let latency = match self.faults.as_mut().filter(|_| server.trusts(to)) {
             Some(faults) => faults.latency(leg, Instant::now()),
             None => Some(Duration::ZERO),
         };
-        let Some(latency) = latency else { return shell.counters_mut().count("faults-lost") };
+        let Some(latency) = latency else { return server.counters_mut().count("faults-lost") };
         if let Some(carrier) = self.carrier.as_ref().filter(|_| !latency.is_zero()) {
-            shell.counters_mut().count("faults-delayed");
+            server.counters_mut().count("faults-delayed");
             return carrier.take(
                 Instant::now() + latency,
                 self.batches.plain.destination(to),
@@ -137,8 +137,8 @@ impl Socket {
         let source = self
             .wildcard
             .as_mut()
-            .map(|Wildcard { own, sources }| sources.choose(to, shell).unwrap_or(*own));
-        self.batches.queue(to, source, &bytes, batching, shell.counters_mut());
+            .map(|Wildcard { own, sources }| sources.choose(to, server).unwrap_or(*own));
+        self.batches.queue(to, source, &bytes, batching, server.counters_mut());
     }
 
     pub(super) fn flush(&mut self, counters: &mut Counters) {

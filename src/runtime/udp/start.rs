@@ -9,7 +9,7 @@
 //! | no | empty | `Start::Amnesia`: the disk was lost |
 //!
 //! A backup of a whole data folder looks like the original. So a node that starts without
-//! `--bootstrap` also asks the other nodes whether its data is old (`marks.rs` in the core).
+//! `--bootstrap` also asks the other nodes whether its data is old (`rollback.rs` in the core).
 //!
 //! After `Start::Restored` or `Start::Amnesia`, the node refuses requests until a member confirms
 //! its layout. It counts towards read quorums only when it has finished refilling.

@@ -4,7 +4,7 @@
 //! Only the node's own process can enable stepped mode. No datagram can switch it on.
 
 use crate::config::NodeConfig;
-use crate::server::Server;
+use crate::event_loop::UdpServer;
 use crate::socket::Socket;
 use crate::start;
 use anyhow::{Result, bail, ensure};
@@ -38,7 +38,7 @@ pub enum Step {
     Reserve(u64),
 }
 
-pub struct Stepped(Server);
+pub struct Stepped(UdpServer);
 
 impl Stepped {
     /// Starts a node on its data folder. The folder's content decides whether the node restarts
@@ -58,7 +58,7 @@ impl Stepped {
             }
         };
         let started = start::start(config, &protocol, is_first, incarnation, latest)?;
-        Ok(Stepped(Server::around(config, protocol, socket, started)?))
+        Ok(Stepped(UdpServer::around(config, protocol, socket, started)?))
     }
 
     pub fn address(&mut self) -> Result<SocketAddr> {
@@ -70,56 +70,56 @@ impl Stepped {
     pub fn take(&mut self, step: Step) -> Result<()> {
         match step {
             Step::Receive(ambient) => {
-                // `ambient` stays set after this step, because it also tells the shell that it
+                // `ambient` stays set after this step, because it also tells the server that it
                 // replays a trace. Otherwise a timer that forwards a put would first ping the peer
                 // for its alias, which the model never does.
-                self.0.shell.ambient = Some(ambient);
-                let inputs = self.0.shell.inputs();
+                self.0.server.ambient = Some(ambient);
+                let inputs = self.0.server.inputs();
                 // Receive until the core has handled an input. A large message takes many
                 // datagrams, and each must be acknowledged.
-                while self.0.shell.inputs() == inputs {
+                while self.0.server.inputs() == inputs {
                     self.receive()?;
                 }
             }
             Step::Handle(input) => {
                 if let Input::Timer(timer) = input
-                    && !self.0.shell.stop_timer(timer)
+                    && !self.0.server.stop_timer(timer)
                 {
                     bail!("the timer {timer} is not set");
                 }
-                self.0.iterate_without_timers(|server| {
-                    server.shell.step(input);
+                self.0.iterate_without_timers(|udp| {
+                    udp.server.step(input);
                     Ok(())
                 })?;
             }
-            Step::Flush => self.0.iterate_without_timers(|server| {
-                Ok(server.shell.node_mut().store_mut().flush()?)
-            })?,
-            Step::Reserve(mib) => self.0.iterate_without_timers(|server| {
-                server.shell.node_mut().store_mut().reserve(mib);
+            Step::Flush => self
+                .0
+                .iterate_without_timers(|udp| Ok(udp.server.node_mut().store_mut().flush()?))?,
+            Step::Reserve(mib) => self.0.iterate_without_timers(|udp| {
+                udp.server.node_mut().store_mut().reserve(mib);
                 Ok(())
             })?,
         }
         // Finish sending large messages. This requires receiving the acknowledgements of their
         // datagrams.
-        while self.0.shell.is_sending() {
+        while self.0.server.is_sending() {
             self.receive()?;
         }
         Ok(())
     }
 
     pub fn digest(&self) -> [u8; 32] {
-        self.0.shell.node().digest()
+        self.0.server.node().digest()
     }
 
     /// Runs one event-loop iteration with the next datagram. While a large message is being sent,
     /// the iteration may run without a datagram, so that lost pieces are resent.
     fn receive(&mut self) -> Result<()> {
         let datagram = self.wait()?;
-        Ok(self.0.iterate_without_timers(|server| {
+        Ok(self.0.iterate_without_timers(|udp| {
             if let Some((from, length)) = datagram {
-                server.shell.receive(from, server.socket.datagram(length));
-                while server.shell.handle_next() {}
+                udp.server.receive(from, udp.socket.datagram(length));
+                while udp.server.handle_next() {}
             }
             Ok(())
         })?)
@@ -127,16 +127,16 @@ impl Stepped {
 
     /// Waits for a datagram, and returns its sender and length.
     fn wait(&mut self) -> Result<Option<(SocketAddr, usize)>> {
-        let (server, deadline) = (&mut self.0, Instant::now() + PATIENCE);
+        let (udp, deadline) = (&mut self.0, Instant::now() + PATIENCE);
         loop {
-            match server.socket.receive(server.shell.counters_mut())? {
+            match udp.socket.receive(udp.server.counters_mut())? {
                 Received::From(from, length) => return Ok(Some((from, length))),
                 Received::Nothing => continue,
                 Received::Drained => {}
             }
             ensure!(Instant::now() < deadline, "no datagram has arrived within {PATIENCE:?}");
-            server.poll.poll(&mut Events::with_capacity(1), Some(LOOK_EVERY))?;
-            if server.shell.is_sending() {
+            udp.poll.poll(&mut Events::with_capacity(1), Some(LOOK_EVERY))?;
+            if udp.server.is_sending() {
                 return Ok(None);
             }
         }

@@ -4,7 +4,7 @@ use mio::Waker;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Stops a [`Server`](super::Server) from another thread.
+/// Stops a [`UdpServer`](super::UdpServer) from another thread.
 #[derive(Clone)]
 pub struct Stopper {
     pub(super) stopped: Arc<AtomicBool>,
@@ -12,7 +12,7 @@ pub struct Stopper {
 }
 
 impl Stopper {
-    /// Stops the server after its current iteration.
+    /// Stops the event loop after its current iteration.
     pub fn stop(&self) {
         self.stopped.store(true, Ordering::SeqCst);
         // Ignore a failure. The event loop then sees the stop request at its next datagram or

@@ -16,7 +16,7 @@
 //! node's rollback counter.
 
 use super::files::sync_folder;
-use dynamo_server::log::{Commit, Generation};
+use dynamo_server::storage::{Commit, Generation};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::{FileExt, MetadataExt};

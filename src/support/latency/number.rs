@@ -69,18 +69,18 @@ pub(super) fn is_number(cell: &str) -> bool {
 /// Parses `digits` with the given decimal mark and thousands separator. Each thousands separator
 /// must be followed by three digits.
 fn value(digits: &str, decimal: char, thousands: char) -> Option<f64> {
-    let is_mark = |c| c == thousands || SPACES.contains(&c);
+    let is_rollback_counter = |c| c == thousands || SPACES.contains(&c);
     let (whole, fraction) = digits.split_once(decimal).unwrap_or((digits, ""));
-    if let Some((first, rest)) = whole.split_once(is_mark) {
+    if let Some((first, rest)) = whole.split_once(is_rollback_counter) {
         let is_grouped = (1..=3).contains(&first.len())
             && !first.starts_with('0')
-            && rest.split(is_mark).all(|group| group.len() == 3);
+            && rest.split(is_rollback_counter).all(|group| group.len() == 3);
         if !is_grouped {
             return None;
         }
     }
     let point = if digits.contains(decimal) { "." } else { "" };
-    format!("{}{point}{fraction}", whole.replace(is_mark, "")).parse().ok()
+    format!("{}{point}{fraction}", whole.replace(is_rollback_counter, "")).parse().ok()
 }
 
 /// The decimal marks and thousands separators seen in a column's unambiguous numbers. They decide

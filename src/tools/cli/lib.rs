@@ -8,28 +8,28 @@ pub mod bench;
 mod completions;
 #[doc(hidden)]
 pub mod contexts;
-#[cfg(feature = "lab")]
+#[cfg(feature = "verify")]
 mod experiments;
 #[doc(hidden)]
 pub mod export;
 mod help;
-#[cfg(feature = "lab")]
-mod lab;
+mod operate;
 mod plot;
-#[cfg(feature = "lab")]
+#[cfg(feature = "verify")]
 #[doc(hidden)]
 pub mod report;
 mod settings;
 mod signals;
 mod spelling;
-mod store;
 mod terminal;
 mod unused;
+#[cfg(feature = "verify")]
+mod verify;
 
-/// An empty stand-in for the module `lab`. A build without the feature `lab`, as used in
+/// An empty stand-in for the module `verify`. A build without the feature `verify`, as used in
 /// production, has no subcommands for checking, simulating or fault injection.
-#[cfg(not(feature = "lab"))]
-mod lab {
+#[cfg(not(feature = "verify"))]
+mod verify {
     #[derive(clap::Subcommand)]
     pub(super) enum Ask {}
     pub(super) type Test = Ask;
@@ -67,23 +67,23 @@ struct Cli {
 #[derive(Subcommand)]
 enum Verb {
     #[command(flatten)]
-    Ask(lab::Ask),
-    Cluster(store::cluster::ClusterArgs),
-    Node(store::node::NodeArgs),
-    Put(store::put::PutArgs),
-    Get(store::get::GetArgs),
-    Delete(store::put::DeleteArgs),
-    Keys(store::bulk::KeysArgs),
-    Export(store::bulk::ExportArgs),
-    Import(store::bulk::ImportArgs),
-    Resp(store::resp::RespArgs),
-    Secrets(store::secrets::SecretsArgs),
-    Status(store::status::StatusArgs),
-    Admin(store::admin::AdminArgs),
-    Ring(store::ring::RingArgs),
-    Bench(store::bench::BenchArgs),
+    Ask(verify::Ask),
+    Cluster(operate::cluster::ClusterArgs),
+    Node(operate::node::NodeArgs),
+    Put(operate::put::PutArgs),
+    Get(operate::get::GetArgs),
+    Delete(operate::put::DeleteArgs),
+    Keys(operate::bulk::KeysArgs),
+    Export(operate::bulk::ExportArgs),
+    Import(operate::bulk::ImportArgs),
+    Resp(operate::resp::RespArgs),
+    Secrets(operate::secrets::SecretsArgs),
+    Status(operate::status::StatusArgs),
+    Admin(operate::admin::AdminArgs),
+    Ring(operate::ring::RingArgs),
+    Bench(operate::bench::BenchArgs),
     #[command(flatten)]
-    Test(lab::Test),
+    Test(verify::Test),
     Completions(completions::CompletionsArgs),
 }
 
@@ -91,20 +91,20 @@ impl Verb {
     fn run(self) -> anyhow::Result<ExitCode> {
         match self {
             Verb::Ask(verb) => verb.run(),
-            Verb::Cluster(args) => store::cluster::run(args),
-            Verb::Node(args) => store::node::run(args),
-            Verb::Put(args) => store::put::run(args),
-            Verb::Get(args) => store::get::run(args),
-            Verb::Delete(args) => store::put::delete(args),
-            Verb::Keys(args) => store::bulk::keys(args),
-            Verb::Export(args) => store::bulk::export(args),
-            Verb::Import(args) => store::bulk::import(args),
-            Verb::Resp(args) => store::resp::run(args),
-            Verb::Secrets(args) => store::secrets::run(args),
-            Verb::Bench(args) => store::bench::run(args),
-            Verb::Status(args) => store::status::run(args),
-            Verb::Admin(args) => store::admin::run(args),
-            Verb::Ring(args) => store::ring::run(args),
+            Verb::Cluster(args) => operate::cluster::run(args),
+            Verb::Node(args) => operate::node::run(args),
+            Verb::Put(args) => operate::put::run(args),
+            Verb::Get(args) => operate::get::run(args),
+            Verb::Delete(args) => operate::put::delete(args),
+            Verb::Keys(args) => operate::bulk::keys(args),
+            Verb::Export(args) => operate::bulk::export(args),
+            Verb::Import(args) => operate::bulk::import(args),
+            Verb::Resp(args) => operate::resp::run(args),
+            Verb::Secrets(args) => operate::secrets::run(args),
+            Verb::Bench(args) => operate::bench::run(args),
+            Verb::Status(args) => operate::status::run(args),
+            Verb::Admin(args) => operate::admin::run(args),
+            Verb::Ring(args) => operate::ring::run(args),
             Verb::Test(verb) => verb.run(),
             Verb::Completions(args) => completions::run(args),
         }

@@ -48,13 +48,13 @@ fn spelled(flag: &Arg, value: &str) -> String {
 /// not know. `spelled` recognises such flags by their type instead.
 const NAMED: &[fn() -> TypeId] = &[
     TypeId::of::<Quorum>,
-    #[cfg(feature = "lab")]
+    #[cfg(feature = "verify")]
     TypeId::of::<dynamo_models::analyses::promises::Promise>,
-    #[cfg(feature = "lab")]
+    #[cfg(feature = "verify")]
     TypeId::of::<dynamo_models::scenario::Mechanism>,
-    #[cfg(feature = "lab")]
+    #[cfg(feature = "verify")]
     TypeId::of::<dynamo_models::scenario::Property>,
-    #[cfg(feature = "lab")]
+    #[cfg(feature = "verify")]
     TypeId::of::<dynamo_models::scenario::Switch>,
 ];
 

@@ -1,4 +1,4 @@
-//! A seeded simulator: runs the production node ([`dynamo_server::Shell`]) with simulated time,
+//! A seeded simulator: runs the production node ([`dynamo_server::Server`]) with simulated time,
 //! network, disks, clients and faults. It has one thread and handles one event after the other. The
 //! same setup and seed give the same run, bit for bit, on every machine.
 //!

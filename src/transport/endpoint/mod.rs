@@ -16,9 +16,9 @@ use super::batching::{Batching, RecentPings};
 use super::codec::{
     self, Acknowledgement, Datagram, Frame, Header, OUTLINES, Packed, Refused, SHARES,
 };
+use super::encryption::{Encryption, Role};
 use super::fragments::{Fragments, Limits};
 use super::header::Format;
-use super::seal::{Role, Seal};
 use super::traffic::Traffic;
 use super::transfers::{self, Room, Transfers};
 use super::uploads::Upload;
@@ -103,7 +103,7 @@ pub struct Endpoint {
     /// those of members.
     guests: VecDeque<SocketAddr>,
     /// The encryption state. If set, all datagrams in both directions must be encrypted.
-    pub seal: Option<Box<Seal>>,
+    pub encryption: Option<Box<Encryption>>,
     pub counters: Counters,
     from_peers: Fragments<Duration>,
     from_clients: Fragments<Duration>,
@@ -149,7 +149,7 @@ impl Endpoint {
             alias: None,
             addressees: BTreeMap::new(),
             guests: VecDeque::new(),
-            seal: None,
+            encryption: None,
             counters: Counters::default(),
             from_peers: Fragments::new(PEER_LIMITS),
             from_clients: Fragments::new(CLIENT_LIMITS),
@@ -198,8 +198,12 @@ impl Endpoint {
         datagram: &[u8],
         now: Duration,
     ) -> Result<Vec<Frame>, Refused> {
-        let Some(seal) = &mut self.seal else { return self.open(from, datagram, None, now) };
-        let Some((content, role)) = seal.open(from, datagram, now)? else { return Ok(Vec::new()) };
+        let Some(encryption) = &mut self.encryption else {
+            return self.open(from, datagram, None, now);
+        };
+        let Some((content, role)) = encryption.open(from, datagram, now)? else {
+            return Ok(Vec::new());
+        };
         let frames = self.open(from, &content, Some(role), now)?;
         for frame in frames.iter().filter(|_| role == Role::Client) {
             match *frame {
@@ -391,11 +395,13 @@ impl Endpoint {
     pub fn next(&mut self, now: Duration) -> Option<Datagram> {
         self.batching = Batching::Never;
         loop {
-            if let Some(sealed) = self.seal.as_mut().and_then(|seal| seal.next(now)) {
+            if let Some(sealed) =
+                self.encryption.as_mut().and_then(|encryption| encryption.next(now))
+            {
                 return Some(sealed);
             }
-            match (self.next_unsealed(now)?, &mut self.seal) {
-                (datagram, Some(seal)) => seal.send(datagram, now),
+            match (self.next_unsealed(now)?, &mut self.encryption) {
+                (datagram, Some(encryption)) => encryption.send(datagram, now),
                 (datagram, None) => return Some(datagram),
             }
         }
@@ -445,7 +451,7 @@ impl Endpoint {
         let has_incomplete = !self.from_peers.is_empty() || !self.from_clients.is_empty();
         let expiry = has_incomplete.then_some(self.next_expiry);
         let transfers = [&self.to_peers, &self.to_clients].map(Transfers::next_deadline);
-        let hello = self.seal.as_ref().and_then(|seal| seal.next_deadline());
+        let hello = self.encryption.as_ref().and_then(|encryption| encryption.next_deadline());
         transfers.into_iter().chain([expiry, hello]).flatten().min()
     }
 }

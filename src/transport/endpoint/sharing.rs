@@ -44,7 +44,7 @@ impl Endpoint {
         // encryption, assume that it can, because every release that encrypts also reads them.
         // Without sharing, a first burst of frames could overflow the queue of datagrams that wait
         // for the encryption handshake.
-        if self.seal.is_some() || shares {
+        if self.encryption.is_some() || shares {
             self.open.insert(way, self.queued.len());
         }
         self.queued.push(((to, node), packed));

@@ -1,5 +1,5 @@
 //! Tests that the output of `dynamo` never claims more than was actually checked.
-#![cfg(feature = "lab")]
+#![cfg(feature = "verify")]
 
 mod drawn;
 

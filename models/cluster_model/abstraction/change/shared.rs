@@ -21,7 +21,7 @@
 //! depends on a node's id.
 
 use crate::abstraction::Abstraction;
-use crate::properties::shown::objects;
+use crate::evaluation::shown::objects;
 use crate::state::hashed::long_fingerprint;
 use crate::state::{Action, Hashed, Host};
 use dynamo_protocol::door::Timer;

@@ -8,7 +8,7 @@
 //! (nodes that share keys) learn of a restart, so each heartbeat also asks for a cached alias
 //! again.
 
-use super::Shell;
+use super::Server;
 use dynamo_protocol::config::DurabilityMode;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::store::{Record, RecordKey};
@@ -45,7 +45,7 @@ impl Aliases {
     }
 }
 
-impl Shell {
+impl Server {
     /// Computes this node's alias from its incarnation, which changes when the disk is lost or
     /// restored. The node has no alias while it checks whether its disk is an old backup, because
     /// that check can change the incarnation.

@@ -3,7 +3,7 @@
 //! A client's session id contains the time at which the session began. That time comes from the
 //! client's clock, which may be wrong.
 
-use super::Shell;
+use super::Server;
 use super::reach::Shortfall;
 use super::repeats::Asker;
 use crate::admission::large::{Queued, is_large};
@@ -16,7 +16,7 @@ use dynamo_transport::uploads::Upload;
 use dynamo_transport::{MAX_SESSION_LEAD_MS, last_session_of, session_started_ms};
 use std::net::SocketAddr;
 
-impl Shell {
+impl Server {
     /// Serves a client's request. A large request first waits until admission control lets it in.
     pub(super) fn request(&mut self, address: SocketAddr, request: Request) {
         let bytes = self.admission.large.bytes_of(&request);

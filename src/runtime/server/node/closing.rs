@@ -9,7 +9,7 @@
 //!
 //! The core gets only `Input::Suspect`, which the checked model allows at any time.
 
-use super::Shell;
+use super::Server;
 use dynamo_protocol::ids::NodeId;
 use dynamo_transport::codec::Frame;
 use std::collections::{BTreeMap, BTreeSet};
@@ -65,18 +65,18 @@ impl Closing {
     }
 }
 
-impl Shell {
+impl Server {
     /// Starts a graceful shutdown: the node finishes pending requests, and refuses new ones.
     pub fn close(&mut self) {
         if self.closing.has_begun() {
             return;
         }
         self.closing.ends = Some(self.now.at + CLOSING);
-        self.marks.is_behind = true;
+        self.rollback.is_behind = true;
         self.closing.unaware = self.other_members().filter(|peer| !self.is_silent(*peer)).collect();
     }
 
-    /// Whether a graceful shutdown has finished or timed out. [`Shell::tick`] explains
+    /// Whether a graceful shutdown has finished or timed out. [`Server::tick`] explains
     /// `is_drained`.
     pub fn has_closed(&self, is_drained: bool) -> bool {
         let Some(ends) = self.closing.ends else { return false };

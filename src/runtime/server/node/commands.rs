@@ -1,6 +1,6 @@
 //! Checks and executes operator commands (`dynamo admin`), and remembers their answers.
 
-use super::{Shell, hosts};
+use super::{Server, hosts};
 use crate::addresses::NOWHERE;
 use crate::names::{debugged, named};
 use dynamo_protocol::door::Input;
@@ -36,7 +36,7 @@ impl Answers {
     }
 }
 
-impl Shell {
+impl Server {
     /// Executes an operator's command, or repeats the earlier answer if `nonce` is known. The
     /// answer is sent after the commit.
     pub(super) fn command(&mut self, address: SocketAddr, nonce: u64, command: Command) {

@@ -5,7 +5,7 @@
 //! lacks much data would be sent thousands of keys at once. It is safe to drop a subtree message:
 //! it carries no objects, and the next exchange finds the same differences.
 
-use super::Shell;
+use super::Server;
 use super::inflow::Partners;
 use crate::admission::MIN_PAUSE;
 use dynamo_protocol::message::{Message, SameLayout};
@@ -70,7 +70,7 @@ impl Comparisons {
     }
 }
 
-impl Shell {
+impl Server {
     /// Decides whether to delay a member's anti-entropy frame, which is a tree comparison or a
     /// request for an object. Returns the frame if the caller must handle it. Returns `None` if
     /// this function has handled, queued or dropped it.

@@ -16,7 +16,7 @@
 //! Only an answer ends such a suspicion. `peers.rs` pings a suspect until it answers. Suspicions
 //! are not shared with other nodes.
 
-use super::Shell;
+use super::Server;
 use super::distances::Distances;
 use dynamo_protocol::door::{Input, Timer};
 use dynamo_protocol::ids::NodeId;
@@ -94,7 +94,7 @@ impl Detector {
     }
 }
 
-impl Shell {
+impl Server {
     pub(super) fn is_silent(&self, node: NodeId) -> bool {
         self.detector.reported.contains(&node) && self.detector.silent.contains_key(&node)
     }

@@ -1,7 +1,7 @@
 //! Passes an input to the protocol core, and carries out the effects that it returns: queues
 //! frames, sets timers, and counts the events that the core reports.
 
-use super::Shell;
+use super::Server;
 use super::bulk::Era;
 use crate::names::debugged;
 use dynamo_protocol::door::{Delay, Effect, Effects, Ignored, Input, Note, Timer};
@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// Records the events that the shell or its driver must react to. The node's event counters cannot
+/// Records the events that the server or its driver must react to. The node's event counters cannot
 /// serve this purpose: they are only for display, and a driver may reset them.
 #[derive(Debug, Default)]
 pub(super) struct Observed {
@@ -42,7 +42,7 @@ pub(super) struct Observed {
     pub(super) misheard: BTreeSet<NodeId>,
 }
 
-impl Shell {
+impl Server {
     /// Whether the node must stop before it commits or sends anything more. This is so if its disk
     /// is an old backup and the cluster removes tombstones (`reap = "on"`). If the node continued,
     /// the backup could bring deleted values back.
@@ -73,7 +73,7 @@ impl Shell {
             self.renew_alias();
         }
         // Note new writes now: the driver may commit before the next input, resetting `has_news`.
-        self.marks.is_behind |= self.node.store().has_news();
+        self.rollback.is_behind |= self.node.store().has_news();
         self.follow_membership();
         let done = self.offers.follow(&effects.0);
         self.perform(effects);

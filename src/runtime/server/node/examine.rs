@@ -1,7 +1,7 @@
 //! Answers status requests (`dynamo status`) without delaying clients. Each event-loop iteration
 //! counts or reads only a limited number of records.
 
-use super::Shell;
+use super::Server;
 use super::bulk::{CENSUS, name_after};
 use crate::metrics::Metrics;
 use dynamo_protocol::ids::{Key, NodeId};
@@ -101,11 +101,11 @@ impl Census {
 
 /// Sets the cluster name that the node reports in its status answers. The core cannot supply the
 /// name, because it knows only a hash of it.
-pub fn name_cluster(shell: &mut Shell, name: Option<String>) {
-    shell.cluster_name = name;
+pub fn name_cluster(server: &mut Server, name: Option<String>) {
+    server.cluster_name = name;
 }
 
-impl Shell {
+impl Server {
     /// Computes the node's status in one call, however many records it must read. Status requests
     /// from the network are instead spread over several event-loop iterations.
     pub fn status_at_once(&self, digests: Digests) -> Status {

@@ -11,7 +11,7 @@
 //! They assume this only if all founders are unconfirmed. So while one founder is known to have the
 //! present layout, the extra gossip skips the founders that are members and answer.
 
-use super::Shell;
+use super::Server;
 use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, LayoutHash, View};
@@ -57,7 +57,7 @@ impl Founders {
     }
 }
 
-impl Shell {
+impl Server {
     /// Returns when the present round ends. Returns `None` if this node has nothing to do in a
     /// round: it neither waits for a confirmation of its layout, nor has a changed layout to show
     /// to the founders.

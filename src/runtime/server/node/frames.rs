@@ -1,7 +1,7 @@
 //! Passes each received frame to its handler. A frame that asks for heavy background work (*bulk
 //! work*) is deferred until [`crate::admission`] allows more of that work.
 
-use super::Shell;
+use super::Server;
 use super::closing::FAREWELL;
 use super::repeats::Asker;
 use dynamo_protocol::door::Input;
@@ -34,7 +34,7 @@ fn is_bulk(frame: &Frame) -> bool {
     }
 }
 
-impl Shell {
+impl Server {
     pub(super) fn admit(&mut self, from: SocketAddr, frame: Frame) {
         let Some(frame) = self.pace_comparison(from, frame) else { return };
         if !is_bulk(&frame) {

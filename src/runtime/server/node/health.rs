@@ -8,7 +8,7 @@
 //! until its roots have differed [`MAX_DIFFERENCES`] times in a row. The confirmation also ends
 //! when either node may have missed writes, after a restart, a stall or a suspicion.
 
-use super::Shell;
+use super::Server;
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::membership::View;
 use dynamo_protocol::merkle::Hash;
@@ -55,7 +55,7 @@ impl Confirmations {
     }
 }
 
-impl Shell {
+impl Server {
     /// If this node has stalled, stops counting any range as equal, because the node may have
     /// missed writes. `at` is the start of the new event-loop iteration.
     pub(super) fn notice_stall(&mut self, at: Duration) {

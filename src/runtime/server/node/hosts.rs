@@ -1,13 +1,13 @@
-//! Receives from the driver the addresses that the shell cannot find without I/O: the resolved host
+//! Receives from the driver the addresses that the server cannot find without I/O: the resolved host
 //! names of other nodes, and the address of this node's socket.
 
-use super::Shell;
+use super::Server;
 use crate::addresses::{AddressBook, Socket};
 use dynamo_protocol::ids::NodeId;
 use dynamo_transport::endpoint::Endpoint;
 use std::net::{IpAddr, SocketAddr};
 
-impl Shell {
+impl Server {
     /// Applies the table `[hosts]` of the configuration file: each member that is named there is
     /// contacted at the address given there.
     pub(super) fn follow_hosts(&mut self) {
@@ -36,29 +36,29 @@ impl Shell {
     }
 }
 
-/// Tells the shell the address of the node called `name`, according to the configuration file. The
+/// Tells the server the address of the node called `name`, according to the configuration file. The
 /// address comes from a resolved host name, or from the table `[hosts]`.
-pub fn resolve_host(shell: &mut Shell, name: &str, address: SocketAddr) {
-    let founding = shell.config.founding();
+pub fn resolve_host(server: &mut Server, name: &str, address: SocketAddr) {
+    let founding = server.config.founding();
     match founding.and_then(|all| all.members().find(|it| it.name == name)) {
-        Some(founder) => shell.relocate(founder.id, address),
+        Some(founder) => server.relocate(founder.id, address),
         None => {
-            shell.book.add_host(name, address);
-            shell.follow_hosts();
+            server.book.add_host(name, address);
+            server.follow_hosts();
         }
     }
 }
 
-/// Tells the shell the address to which its socket is bound. `is_local` tests whether a given IP
+/// Tells the server the address to which its socket is bound. `is_local` tests whether a given IP
 /// address belongs to this machine.
-pub fn listen(shell: &mut Shell, bound: SocketAddr, is_local: fn(IpAddr) -> bool) {
-    shell.book.listen(Socket { bound, is_local });
+pub fn listen(server: &mut Server, bound: SocketAddr, is_local: fn(IpAddr) -> bool) {
+    server.book.listen(Socket { bound, is_local });
 }
 
 /// Tells the endpoint the addresses of the members.
 pub(super) fn trust(book: &AddressBook, endpoint: &mut Endpoint) {
     endpoint.trusted = Some(book.trusted());
-    if let Some(seal) = &mut endpoint.seal {
-        seal.members = Some(book.places());
+    if let Some(encryption) = &mut endpoint.encryption {
+        encryption.members = Some(book.places());
     }
 }

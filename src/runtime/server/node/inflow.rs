@@ -10,7 +10,7 @@
 //!
 //! This module only delays messages and fires timers early. The checked model allows both.
 
-use super::Shell;
+use super::Server;
 use crate::admission::large::is_large;
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::NodeId;
@@ -89,7 +89,7 @@ impl Inflow {
     }
 }
 
-impl Shell {
+impl Server {
     pub(super) fn partners(&self) -> Partners {
         let Some(source) = self.inflow.source else { return Partners::All };
         let now = self.now.at;

@@ -1,6 +1,6 @@
-//! Starts the rounds of gossip, and updates the shell when the core learns a new membership.
+//! Starts the rounds of gossip, and updates the server when the core learns a new membership.
 
-use super::{Shell, chance, hosts};
+use super::{Server, chance, hosts};
 use crate::names::named;
 use dynamo_protocol::door::{Input, Timer};
 
@@ -8,7 +8,7 @@ use dynamo_protocol::door::{Input, Timer};
 /// gossip with random peers finishes a stage of a change within about a second.
 const MANY_MEMBERS: usize = 16;
 
-impl Shell {
+impl Server {
     /// Gossips with one random peer if it is time to gossip.
     pub(super) fn gossip(&mut self) {
         let change = self.node.membership().and_then(|membership| membership.change());

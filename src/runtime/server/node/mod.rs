@@ -4,15 +4,15 @@
 //!
 //! A driver repeats these steps. One such iteration of the event loop is called a *turn*:
 //!
-//! 1. Call [`Shell::begin`] with the time, then [`Shell::receive`] for each datagram that has
+//! 1. Call [`Server::begin`] with the time, then [`Server::receive`] for each datagram that has
 //!    arrived. Only answers to puts are handled at once. They write nothing, so the driver may do
 //!    step 3 now, and their clients need not wait for the disk.
-//! 2. Call [`Shell::handle_next`] for the other frames, including any that arrive meanwhile. Then
-//!    call [`Shell::tick`], which does the work that is due.
-//! 3. Send each datagram from [`Shell::next_datagram`], commit the store as one batch, call
-//!    [`Shell::release`], and send again.
+//! 2. Call [`Server::handle_next`] for the other frames, including any that arrive meanwhile. Then
+//!    call [`Server::tick`], which does the work that is due.
+//! 3. Send each datagram from [`Server::next_datagram`], commit the store as one batch, call
+//!    [`Server::release`], and send again.
 //!
-//! So the shell alone decides what is sent before the commit, and it holds back everything that
+//! So the server alone decides what is sent before the commit, and it holds back everything that
 //! depends on a write. If the commit fails, the driver stops.
 
 mod aliases;
@@ -32,7 +32,6 @@ mod health;
 pub(crate) mod hosts;
 mod inflow;
 mod layouts;
-mod marks;
 mod notices;
 mod outlines;
 mod peers;
@@ -40,6 +39,7 @@ mod reach;
 mod repeats;
 mod restate;
 mod rivals;
+mod rollback;
 mod scans;
 mod senders;
 
@@ -63,19 +63,19 @@ use dynamo_protocol::store::Store;
 use dynamo_protocol::versions::{Epoch, Stamp};
 use dynamo_transport::codec::{Datagram, Frame};
 use dynamo_transport::counters::Counters;
+use dynamo_transport::encryption::{Encryption, Secrets};
 use dynamo_transport::endpoint::Endpoint;
-use dynamo_transport::seal::{Seal, Secrets};
 use effects::{Observed, chance};
 use examine::{Examinations, Examined};
 use founders::Founders;
 use health::Confirmations;
 use inflow::Inflow;
-use marks::CounterSchedule;
 use outlines::Outlines;
 use peers::Offers;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::Rng as _;
 use repeats::Repeats;
+use rollback::CounterSchedule;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::ops::{Deref, DerefMut};
@@ -94,7 +94,7 @@ pub struct Now {
     pub clock_us: u64,
 }
 
-/// The configuration that the driver passes to a new `Shell`.
+/// The configuration that the driver passes to a new `Server`.
 #[derive(Clone, Debug)]
 pub struct About {
     /// This node's entry in its configuration. The node may not have joined the cluster yet.
@@ -109,7 +109,7 @@ pub struct About {
 
 /// A whole node without I/O. Like [`Node`], it works with any store.
 #[derive(Debug)]
-pub struct Shell<S: ?Sized = dyn Store> {
+pub struct Server<S: ?Sized = dyn Store> {
     me: Member,
     config: Arc<Config>,
     pub(crate) endpoint: Endpoint,
@@ -170,7 +170,7 @@ pub struct Shell<S: ?Sized = dyn Store> {
     rivals: rivals::Rivals,
     answers: Answers,
     /// When to increment the rollback counters, by which peers detect an old backup of this disk.
-    marks: CounterSchedule,
+    rollback: CounterSchedule,
     closing: closing::Closing,
     /// How many inputs the core has handled.
     inputs: u64,
@@ -179,7 +179,7 @@ pub struct Shell<S: ?Sized = dyn Store> {
     node: Node<S>,
 }
 
-impl<S: Store> Shell<S> {
+impl<S: Store> Server<S> {
     /// Wraps a core that has already been started. No two processes may share the state of
     /// `random`.
     pub fn new(
@@ -187,7 +187,7 @@ impl<S: Store> Shell<S> {
         (node, effects): (Node<S>, Effects),
         mut random: Xoshiro256PlusPlus,
         now: Now,
-    ) -> Shell<S> {
+    ) -> Server<S> {
         let About { me, config, founders, lengths, pace, queue_bytes } = about;
         // Delay the first gossip by a random time, so that nodes that were started together do not
         // all gossip at the same moment.
@@ -201,7 +201,7 @@ impl<S: Store> Shell<S> {
         let detector = Detector::new(timeout, random.next_u64(), now.at);
         endpoint.uploads = Some(Vec::new());
         endpoint.limit_delays(lengths.request_timeout_ms, lengths.reap_ms, config.settings().reap);
-        let mut shell = Shell {
+        let mut server = Server {
             me,
             config,
             endpoint,
@@ -239,22 +239,22 @@ impl<S: Store> Shell<S> {
             founders: Founders::new(slow, now.at),
             rivals: BTreeMap::new(),
             answers: Answers::default(),
-            marks: CounterSchedule::new(now.at, 0),
+            rollback: CounterSchedule::new(now.at, 0),
             closing: closing::Closing::default(),
             inputs: 0,
             scans: scans::Scans::default(),
             observed: Observed::default(),
             node,
         };
-        shell.follow_membership();
-        if !shell.node.is_member() {
+        server.follow_membership();
+        if !server.node.is_member() {
             tracing::info!(
                 "{} is not a member: it refuses requests until `dynamo admin join` adds it",
-                shell.me.name
+                server.me.name
             );
         }
-        shell.perform(effects);
-        shell
+        server.perform(effects);
+        server
     }
 
     pub fn node(&self) -> &Node<S> {
@@ -274,26 +274,26 @@ impl<S: Store> Shell<S> {
     }
 }
 
-impl<S: Store> Deref for Shell<S> {
-    type Target = Shell;
+impl<S: Store> Deref for Server<S> {
+    type Target = Server;
 
-    fn deref(&self) -> &Shell {
+    fn deref(&self) -> &Server {
         self
     }
 }
 
-impl<S: Store> DerefMut for Shell<S> {
-    fn deref_mut(&mut self) -> &mut Shell {
+impl<S: Store> DerefMut for Server<S> {
+    fn deref_mut(&mut self) -> &mut Server {
         self
     }
 }
 
-impl Shell {
-    /// Encrypts all datagrams from now on, and refuses plain ones. [`Seal::new`] explains `seed`.
-    pub fn seal(&mut self, secrets: Secrets, seed: [u8; 32]) {
-        let mut seal = Seal::new(secrets, self.node.id().0, seed);
-        seal.members = Some(self.book.places());
-        self.endpoint.seal = Some(Box::new(seal));
+impl Server {
+    /// Encrypts all datagrams from now on, and refuses plain ones. [`Encryption::new`] explains `seed`.
+    pub fn encrypt(&mut self, secrets: Secrets, seed: [u8; 32]) {
+        let mut encryption = Encryption::new(secrets, self.node.id().0, seed);
+        encryption.members = Some(self.book.places());
+        self.endpoint.encryption = Some(Box::new(encryption));
     }
 
     pub fn counters(&self) -> &Counters {
@@ -363,7 +363,7 @@ impl Shell {
         self.examine_on();
         self.warn_of_other_cluster();
         self.say_farewell();
-        self.mark();
+        self.raise_counters();
     }
 
     /// Allows the queued frames to be sent. Call it after the commit, with the current time `at`.
@@ -385,7 +385,7 @@ impl Shell {
         if !self.examinations.is_empty() {
             return Some(self.now.at);
         }
-        let marks = (!self.node.is_verifying()).then(|| self.marks.deadline());
+        let rollback = (!self.node.is_verifying()).then(|| self.rollback.deadline());
         let timers = [
             self.timers.next_deadline(),
             self.gossip.next_deadline(),
@@ -398,7 +398,7 @@ impl Shell {
         let others = [
             self.endpoint.next_deadline(),
             self.closing.deadline(),
-            marks,
+            rollback,
             bulk,
             self.comparisons.deadline(),
         ];

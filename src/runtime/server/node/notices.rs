@@ -2,7 +2,7 @@
 //! client must know this before it sends the put, because it cannot retry a put at a different
 //! node.
 
-use super::Shell;
+use super::Server;
 use dynamo_protocol::ids::ClientId;
 use dynamo_transport::notice::Notice;
 use dynamo_transport::session_started_ms;
@@ -19,7 +19,7 @@ const WARN_FOR: Duration = Duration::from_secs(3);
 /// The maximum age of a session that a client may still use, in milliseconds.
 const MAX_SESSION_AGE_MS: u64 = 30_000;
 
-impl Shell {
+impl Server {
     /// Records that work which was due at `due` has waited until `now`. If that delay is a stall,
     /// the node starts to warn its clients.
     pub(super) fn note_delay(&mut self, due: Duration, now: Duration) {

@@ -8,7 +8,7 @@
 //!
 //! The receiver delays an outline while it is fetching the same page from another member.
 
-use super::Shell;
+use super::Server;
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::internal::expects_in_page;
 use dynamo_protocol::limits::{MAX_PAGE_BYTES, MAX_PAGE_RECORDS};
@@ -46,7 +46,7 @@ pub(super) struct Outlines {
     waiting: BTreeMap<NodeId, (SocketAddr, Box<Outline>)>,
 }
 
-impl Shell {
+impl Server {
     /// Wraps a message of the core in a frame. If the message is a refill page with a large object,
     /// the frame may be an `Outline`, which has a hash in place of the objects. The outline is
     /// chosen if it is likely to save time.

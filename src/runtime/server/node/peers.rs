@@ -1,6 +1,6 @@
 //! Handles peers that may be down.
 
-use super::Shell;
+use super::Server;
 use super::closing::FAREWELL;
 use dynamo_protocol::door::{Delay, Effect, Input, Note, Timer};
 use dynamo_protocol::ids::NodeId;
@@ -10,7 +10,7 @@ use rand_xoshiro::rand_core::Rng as _;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-impl Shell {
+impl Server {
     /// Pings a suspected node, and sets the timer for the next ping. The core sends requests to
     /// that node again only after it answers. If the core retried with client requests instead,
     /// they would time out while the node is still down. If the node has left the cluster, the
@@ -62,7 +62,7 @@ impl Shell {
 /// confirmed yet.
 ///
 /// The core sends a node one batch of hints each time the handoff timer fires. Once that node has
-/// confirmed the whole batch, the shell fires the timer early. The timer runs to its normal end
+/// confirmed the whole batch, the server fires the timer early. The timer runs to its normal end
 /// only if the node does not answer or a message is lost.
 #[derive(Debug, Default)]
 pub(super) struct Offers(BTreeMap<NodeId, usize>);

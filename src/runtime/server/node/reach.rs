@@ -5,7 +5,7 @@
 //! A member counts as unreachable only if it has missed its heartbeats. A request that timed out is
 //! not enough, because the member may just be overloaded.
 
-use super::Shell;
+use super::Server;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::level::Count;
 use dynamo_protocol::message::{Operation, Request};
@@ -19,7 +19,7 @@ pub(super) struct Shortfall {
     pub(super) need: u8,
 }
 
-impl Shell {
+impl Server {
     /// Returns whether this node reaches fewer than half of the members, itself included. Its
     /// copies may then be stale, even if it still reaches the quorum of a get.
     pub(super) fn is_in_minority(&self) -> bool {

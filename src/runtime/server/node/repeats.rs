@@ -1,17 +1,17 @@
 //! Retransmits messages between nodes, so that one lost datagram neither delays a request for long
 //! nor makes this node suspect a healthy peer.
 //!
-//! While a request waits for a peer, the shell repeats the message to that peer. The core ignores a
-//! put that it has seen before, so the shell also keeps the answers to puts, and repeats them. To
+//! While a request waits for a peer, the server repeats the message to that peer. The core ignores a
+//! put that it has seen before, so the server also keeps the answers to puts, and repeats them. To
 //! the receiving core, each repetition is a duplicate that the network could have made.
 //!
-//! If an answer is a few round trips late, the shell pings the peer. A peer answers in order. So if
-//! the pong arrives without the answer, the message or its answer was lost, and the shell repeats
+//! If an answer is a few round trips late, the server pings the peer. A peer answers in order. So if
+//! the pong arrives without the answer, the message or its answer was lost, and the server repeats
 //! the message at once. A peer that is merely slow or overloaded gets only these pings. Pings can
 //! be lost too, so a request that still lacks its quorum also repeats its messages at a fixed, long
 //! interval.
 
-use super::Shell;
+use super::Server;
 use crate::delays::Lengths;
 use dynamo_protocol::door::{Input, Timer};
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
@@ -144,7 +144,7 @@ impl Repeats {
     }
 
     /// Returns when the core sent the unanswered request `id` to `peer`. Returns `None` once the
-    /// shell has stopped repeating the request.
+    /// server has stopped repeating the request.
     pub(super) fn first_sent(&self, peer: NodeId, id: RequestId) -> Option<Duration> {
         Some(self.links.get(&peer)?.unanswered.get(&id)?.first)
     }
@@ -221,7 +221,7 @@ impl Repeats {
     }
 }
 
-impl Shell {
+impl Server {
     /// Buffers `frame` if it is a forwarded put or a ping for this node's alias, and the node is
     /// still checking whether its disk is an old backup. `repeat_early_forwards` handles it after
     /// the check.
@@ -386,7 +386,7 @@ impl Shell {
         }
     }
 
-    /// Whether this node replays a trace. The shell then retransmits nothing, because the trace
+    /// Whether this node replays a trace. The server then retransmits nothing, because the trace
     /// alone decides which messages are duplicated.
     pub(super) fn is_replaying(&self) -> bool {
         self.ambient.is_some()

@@ -7,13 +7,13 @@
 //! addresses of both clusters, the copy would trust that layout, and would contact the nodes of the
 //! original.
 
-use super::Shell;
+use super::Server;
 use crate::addresses::NOWHERE;
 use dynamo_protocol::membership::{Command, CommandError, LayoutHash, Step, plan};
 use dynamo_protocol::ring::Layout;
 use std::collections::BTreeSet;
 
-impl Shell {
+impl Server {
     /// Returns the steps that the operator has staged, followed by the address corrections that a
     /// commit would add.
     pub(super) fn planned_steps(&self) -> Vec<Step> {

@@ -5,7 +5,7 @@
 //! split lasts if messages pass in only one direction, or if the losing side runs an old release
 //! that cannot adopt the winning layout.
 
-use super::Shell;
+use super::Server;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Membership, View};
 use dynamo_protocol::message::{AnyLayout, Message};
@@ -32,7 +32,7 @@ pub(super) struct Rival {
 
 pub(super) type Rivals = BTreeMap<NodeId, Rival>;
 
-impl Shell {
+impl Server {
     /// Records whether the message shows that `from` uses a layout that competes with this node's
     /// layout. Returns false if the message must be dropped, because it repeats a losing membership
     /// within `ANSWER_EVERY`.

@@ -6,7 +6,7 @@
 //! added half a batch of data, the next batch runs at once. This is safe, because the checked model
 //! lets a timer fire at any time.
 
-use super::Shell;
+use super::Server;
 use dynamo_protocol::door::{Input, Timer};
 use dynamo_protocol::internal::SCAN_BATCH_BYTES;
 use dynamo_protocol::limits::SETTLE_BATCH;
@@ -51,7 +51,7 @@ fn weight(input: &Input) -> usize {
     }
 }
 
-impl Shell {
+impl Server {
     /// Returns how long the background scan pauses before its next batch. `usual` is the value of
     /// the setting `settle-ms`.
     pub(super) fn pause_of_scan(&mut self, usual: Duration) -> Duration {

@@ -1,6 +1,6 @@
 //! Checks the source address of a peer's message, and handles messages from unknown addresses.
 
-use super::Shell;
+use super::Server;
 use crate::addresses::Sender;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Membership, View};
@@ -12,7 +12,7 @@ use std::time::Duration;
 /// the problem lasts, anti-entropy requests renew the report even in an idle cluster.
 const REPORT_FOR: Duration = Duration::from_secs(5);
 
-impl Shell {
+impl Server {
     /// Checks a message that claims to be from the node `from`, and has come from `address`.
     /// Returns whether the message may be passed to the core.
     pub(super) fn admit_sender(

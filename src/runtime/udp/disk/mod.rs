@@ -1,4 +1,4 @@
-//! The durable store of a node: the core's records in a log ([`dynamo_server::log`]), in a folder
+//! The durable store of a node: the core's records in a log ([`dynamo_server::storage`]), in a folder
 //! that no other process uses.
 //!
 //! **Damage.** Each batch and each record has a checksum. A record that cannot be read is never
@@ -34,7 +34,7 @@ use super::watermark::{self, WatermarkFile};
 use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
-use dynamo_server::log::{Failure, Log};
+use dynamo_server::storage::{Failure, Log};
 use error::{describe, failed};
 use std::cell::{Cell, RefCell};
 use std::io::Error;
@@ -201,7 +201,7 @@ impl Disk {
         }
         self.written += 1;
         self.is_durable |= durability == Durability::Durable;
-        self.has_news |= !name.is_mark();
+        self.has_news |= !name.is_rollback_counter();
         if let RecordKey::Object(key) = &name {
             self.cache.forget(key);
         }

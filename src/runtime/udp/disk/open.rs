@@ -9,7 +9,7 @@ use crate::watermark::{Watermark, WatermarkFile};
 use crate::{format, replace};
 use dynamo_protocol::versions::Versioning;
 use dynamo_server::internal::open_log;
-use dynamo_server::log::{Generation, Opened};
+use dynamo_server::storage::{Generation, Opened};
 use std::cell::{Cell, RefCell};
 use std::fs;
 use std::io::Error;

@@ -8,7 +8,7 @@ use crate::watermark::WatermarkFile;
 use crate::{replace, room};
 use dynamo_protocol::versions::Versioning;
 use dynamo_server::internal::{damaged_records, open_log, salvage, save_damaged};
-use dynamo_server::log::{Generation, Log, Opened};
+use dynamo_server::storage::{Generation, Log, Opened};
 use std::fs::File;
 use std::io::Result;
 use std::os::unix::fs::OpenOptionsExt as _;

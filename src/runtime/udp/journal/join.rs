@@ -2,7 +2,7 @@
 //!
 //! The clocks of the nodes need not agree. A step that receives a message is placed after the step
 //! that sent that message. Of the steps that are ready, the one with the earliest local timestamp
-//! comes first. There is one exception: the shell (the layer around the protocol core) sends some
+//! comes first. There is one exception: the server (the layer around the protocol core) sends some
 //! gossip that is in no journal. A step that receives such gossip is ordered only by its timestamp.
 
 use crate::journal::format::encode;
@@ -88,7 +88,7 @@ impl<R: Iterator<Item = Event>> Node<R> {
         let event = std::mem::replace(&mut self.head, self.run.next());
         self.awaits = match &self.head {
             Some(Event::Step(Step { input: Input::Peer { from, view, message, .. }, .. }))
-                if !may_be_from_the_shell(message) =>
+                if !may_be_from_the_server(message) =>
             {
                 Some((hash(*from, self.id, view, message), *from))
             }
@@ -135,10 +135,10 @@ impl<R: Iterator<Item = Event>> Iterator for Joined<R> {
     }
 }
 
-/// Returns whether `message` is the kind of gossip that the shell (the layer around the protocol
+/// Returns whether `message` is the kind of gossip that the server (the layer around the protocol
 /// core) sends to the founding members by itself. The sender's journal may then have no step that
 /// sent it. If the join waited for such a step, the other nodes would run ahead by seconds.
-fn may_be_from_the_shell(message: &Message) -> bool {
+fn may_be_from_the_server(message: &Message) -> bool {
     matches!(message, Message::AnyLayout(AnyLayout::Gossip { done: false, asks: false, .. }))
 }
 
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn the_shells_gossip_to_a_founder_does_not_delay_its_receiver() {
+    fn the_servers_gossip_to_a_founder_does_not_delay_its_receiver() {
         let order_with = |done, asks| {
             let (view, ambient) = (View::default(), Ambient::default());
             let message = AnyLayout::Gossip { digest: view.layout, done, asks }.into();

@@ -52,7 +52,7 @@ pub fn of_record(name: &RecordKey, content: &Content) -> String {
     }
 }
 
-pub fn of_name(name: &RecordKey) -> String {
+pub(crate) fn of_name(name: &RecordKey) -> String {
     match name {
         RecordKey::Object(key) => key.to_string(),
         RecordKey::Hint { home, key } => format!("{key} (hint for {home})"),

@@ -8,7 +8,7 @@ use dynamo_protocol::message::{Answer, Operation, Request};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::settings::Settings;
 use dynamo_protocol::versions::Incarnation;
-use dynamo_server::Shell;
+use dynamo_server::Server;
 use dynamo_server::node::Now;
 use dynamo_transport::alias::PingFor;
 use dynamo_transport::codec::Frame;
@@ -31,26 +31,26 @@ const NOW: Now = Now { at: Duration::ZERO, clock_us: 1000 * CLOCK_MS };
 const RELEASED_NONCE: u64 = 7;
 
 /// Starts the only node of a cluster on an empty disk.
-fn started(start: Start) -> Shell<Disk> {
+fn started(start: Start) -> Server<Disk> {
     let plan = Plan { nodes: 1, cluster: Settings::new(1, 1, 1), ..Plan::default() };
     let config = plan.configs(Path::new("unused")).unwrap().remove(0);
     let protocol = Arc::new(config.protocol().unwrap());
     let mut node = Node::new(protocol.clone(), ID, Disk::default());
     let effects = node.handle(Input::Start(start));
     let about = config.about(protocol, ID).unwrap();
-    let mut shell = Shell::new(about, (node, effects), SeedableRng::seed_from_u64(0), NOW);
+    let mut server = Server::new(about, (node, effects), SeedableRng::seed_from_u64(0), NOW);
     let (Start::Bootstrap { incarnation } | Start::Amnesia { incarnation, .. }) = start else {
         panic!("{start:?} needs a disk with data");
     };
-    shell.step(Input::Verify { life: incarnation, latest: last_session_of(CLOCK_MS) });
-    shell
+    server.step(Input::Verify { life: incarnation, latest: last_session_of(CLOCK_MS) });
+    server
 }
 
-fn first_start() -> Shell<Disk> {
+fn first_start() -> Server<Disk> {
     started(Start::Bootstrap { incarnation: Incarnation(1) })
 }
 
-fn after_lost_disk() -> Shell<Disk> {
+fn after_lost_disk() -> Server<Disk> {
     started(Start::Amnesia { incarnation: Incarnation(2), latest: last_session_of(CLOCK_MS) })
 }
 
@@ -68,22 +68,22 @@ impl Sender {
 
     /// Sends `frame` to the node, and returns its answer. Skips the notices that the node sends
     /// unasked.
-    fn ask(&mut self, shell: &mut Shell<Disk>, frame: &Frame) -> Frame {
+    fn ask(&mut self, server: &mut Server<Disk>, frame: &Frame) -> Frame {
         let (client, node) = (address(1), address(2));
         self.0.queue(node, frame, NOW.at);
         self.0.release(NOW.at);
-        shell.receive(client, &self.0.next(NOW.at).unwrap().bytes);
-        while shell.handle_next() {}
-        shell.release(NOW.at);
+        server.receive(client, &self.0.next(NOW.at).unwrap().bytes);
+        while server.handle_next() {}
+        server.release(NOW.at);
         let mut answers = Vec::new();
-        while let Some(datagram) = shell.next_datagram() {
+        while let Some(datagram) = server.next_datagram() {
             answers.extend(self.0.receive(node, &datagram.bytes, NOW.at));
         }
         answers.into_iter().find(|answer| Notice::of(answer).is_none()).unwrap()
     }
 
-    fn ping(&mut self, shell: &mut Shell<Disk>, nonce: u64) -> NodeId {
-        match self.ask(shell, &Frame::Ping { nonce }) {
+    fn ping(&mut self, server: &mut Server<Disk>, nonce: u64) -> NodeId {
+        match self.ask(server, &Frame::Ping { nonce }) {
             Frame::Pong { node, .. } => node,
             other => panic!("{other:?}"),
         }
@@ -92,12 +92,12 @@ impl Sender {
     /// Sends a put addressed to `addressee`, and returns the answer. The put's session starts five
     /// seconds ahead of the node's clock, so a node that has just lost its disk does not refuse the
     /// session as too old.
-    fn put(&mut self, shell: &mut Shell<Disk>, addressee: NodeId) -> Answer {
+    fn put(&mut self, server: &mut Server<Disk>, addressee: NodeId) -> Answer {
         let id = RequestId { client: last_session_of(CLOCK_MS + 5_000), sequence: 1 };
         let operation = Operation::Put { context: None, value: Some("v".into()) };
         let put = Frame::Request(Request { id, key: "k".into(), operation, quorum: None });
         self.0.address_puts(address(2), addressee);
-        match self.ask(shell, &put) {
+        match self.ask(server, &put) {
             Frame::Reply { answer, .. } => answer,
             other => panic!("{other:?}"),
         }

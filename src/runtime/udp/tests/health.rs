@@ -7,7 +7,7 @@ use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::RangeId;
 use dynamo_protocol::settings::Settings;
 use dynamo_protocol::versions::Incarnation;
-use dynamo_server::Shell;
+use dynamo_server::Server;
 use dynamo_server::node::Now;
 use dynamo_transport::codec::{self, Frame};
 use dynamo_udp::disk::Disk;
@@ -25,17 +25,17 @@ fn equal_roots_make_a_pair_whole_until_the_node_stalls() {
     let mut node = Node::new(protocol.clone(), NodeId(1), Disk::open(&config.data).unwrap());
     let effects = node.handle(Input::Start(Start::Bootstrap { incarnation: Incarnation(1) }));
     let (about, view) = (config.about(protocol, NodeId(1)).unwrap(), node.view());
-    let shell =
-        &mut Shell::new(about, (node, effects), SeedableRng::seed_from_u64(0), Now::default());
-    let is_whole = |shell: &Shell| shell.metrics().text().contains("\ndynamo_whole 1\n");
-    assert!(!is_whole(shell));
+    let server =
+        &mut Server::new(about, (node, effects), SeedableRng::seed_from_u64(0), Now::default());
+    let is_whole = |server: &Server| server.metrics().text().contains("\ndynamo_whole 1\n");
+    assert!(!is_whole(server));
 
     let roots = SameLayout::Roots { from: RangeId(0), to: RangeId(u32::MAX), roots: Vec::new() };
     let frame = Frame::Peer { from: NodeId(0), view, message: roots.into() };
-    shell.receive(plan.addresses().unwrap()[0], &codec::encode(&frame, 1).unwrap()[0]);
-    shell.tick(true);
-    assert!(is_whole(shell));
+    server.receive(plan.addresses().unwrap()[0], &codec::encode(&frame, 1).unwrap()[0]);
+    server.tick(true);
+    assert!(is_whole(server));
 
-    shell.begin(Now { at: Duration::from_secs(10), clock_us: 0 });
-    assert!(!is_whole(shell));
+    server.begin(Now { at: Duration::from_secs(10), clock_us: 0 });
+    assert!(!is_whole(server));
 }

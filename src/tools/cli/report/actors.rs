@@ -9,7 +9,7 @@ use dynamo_models::scenario::Property;
 use std::time::Duration;
 
 /// The default time limit for checking one scenario as a Stateright actor model.
-pub const TIME: Duration = Duration::from_secs(10);
+pub(crate) const TIME: Duration = Duration::from_secs(10);
 
 /// Builds the page that compares Stateright's actor model with this project's cluster model.
 /// `actors` and `cluster` must hold the reports of the same scenarios, in the same order.

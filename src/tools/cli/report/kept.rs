@@ -15,25 +15,25 @@ pub trait Finding: Clone + Serialize + DeserializeOwned {
 }
 
 /// A cache of results that is stored in a file. If `path` is `None`, nothing is saved.
-pub struct Kept<R> {
+pub(crate) struct Kept<R> {
     path: Option<PathBuf>,
     records: Vec<R>,
 }
 
 impl<R: Finding> Kept<R> {
     /// Reads the results of a file. The file need not exist yet.
-    pub fn open(path: Option<&Path>) -> Result<Kept<R>> {
+    pub(crate) fn open(path: Option<&Path>) -> Result<Kept<R>> {
         let records = path.filter(|path| path.exists()).map_or(Ok(Vec::new()), read)?;
         Ok(Kept { path: path.map(PathBuf::from), records })
     }
 
     /// The complete result for `key`, if it was saved.
-    pub fn known(&self, key: &str) -> Option<R> {
+    pub(crate) fn known(&self, key: &str) -> Option<R> {
         self.records.iter().find(|record| record.tells(key)).cloned()
     }
 
     /// Appends a result to the file.
-    pub fn keep(&mut self, record: &R) -> Result<()> {
+    pub(crate) fn keep(&mut self, record: &R) -> Result<()> {
         let Some(path) = &self.path else { return Ok(()) };
         let failed = || format!("cannot write {}", path.display());
         let mut file =

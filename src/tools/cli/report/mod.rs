@@ -13,7 +13,7 @@ pub mod theorems;
 pub mod topics;
 pub mod verdicts;
 
-pub use sheet::Sheet;
+pub(crate) use sheet::Sheet;
 
 use anyhow::Context as _;
 use std::fmt::Display;

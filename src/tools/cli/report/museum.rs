@@ -72,7 +72,7 @@ impl Record {
 
     /// Checks a known bug that lies in a single rule, such as a placement rule. Tests both the
     /// buggy and the correct version of the rule on all small inputs, and returns the result.
-    pub fn of_cases(exhibit: &Enumerated) -> anyhow::Result<Record> {
+    pub(crate) fn of_cases(exhibit: &Enumerated) -> anyhow::Result<Record> {
         let started = Instant::now();
         let tried = try_cases(exhibit).with_context(|| {
             format!("exhibit {}: no enumeration is called {:?}", exhibit.bug, exhibit.enumeration)
@@ -95,7 +95,7 @@ impl Record {
 
     /// Describes the bug and the correct behaviour in two sentences. Returns `None` if the result
     /// is not what the museum predicts.
-    pub fn sentences(&self) -> Option<String> {
+    pub(crate) fn sentences(&self) -> Option<String> {
         if !self.is_as_catalogued() {
             return None;
         }
@@ -116,13 +116,13 @@ impl Record {
     }
 
     /// Whether a limit stopped the search.
-    pub fn is_inconclusive(&self) -> bool {
+    pub(crate) fn is_inconclusive(&self) -> bool {
         self.outcome == "inconclusive"
     }
 
     /// Whether the result is as the museum predicts: the buggy variant fails, and the correct
     /// protocol passes.
-    pub fn is_as_catalogued(&self) -> bool {
+    pub(crate) fn is_as_catalogued(&self) -> bool {
         self.outcome == "as-catalogued"
     }
 }
@@ -151,7 +151,7 @@ pub fn key(exhibit: &Exhibit) -> String {
 }
 
 /// Builds the table of museum bugs, with one row for each bug.
-pub fn sheet(records: &[Record]) -> Sheet {
+pub(crate) fn sheet(records: &[Record]) -> Sheet {
     let head = vec!["bug", "what happens", "breaks", "re-created by", "length", "safe", "seconds"];
     let row = |record: &Record| {
         let changes: Vec<String> =
@@ -183,7 +183,7 @@ pub fn sheet(records: &[Record]) -> Sheet {
 }
 
 /// Returns the legend that explains the cells of [`sheet`].
-pub fn legend(records: &[Record]) -> String {
+pub(crate) fn legend(records: &[Record]) -> String {
     let shown = records.iter().filter(|record| record.is_as_catalogued()).count();
     format!(
         "{} exhibits, {shown} as expected. length: client operations, faults and background \

@@ -8,16 +8,16 @@ use std::ops::Range;
 const MAX_WIDTH: usize = 100;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Sheet {
-    pub head: Vec<&'static str>,
-    pub rows: Vec<Vec<String>>,
+pub(crate) struct Sheet {
+    pub(crate) head: Vec<&'static str>,
+    pub(crate) rows: Vec<Vec<String>>,
     /// The columns that are aligned to the right.
-    pub numbers: Range<usize>,
+    pub(crate) numbers: Range<usize>,
 }
 
 impl Sheet {
     /// The table for a terminal.
-    pub fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         let text = self.plain(&self.head);
         if text.lines().all(|line| line.chars().count() <= MAX_WIDTH) {
             return text;
@@ -27,7 +27,7 @@ impl Sheet {
 
     /// Splits a heading into several lines, for a narrow column. A heading with spaces is split at
     /// them. A heading without spaces is split at its hyphens if it has more than 9 characters.
-    pub fn stacked(heading: &str) -> String {
+    pub(crate) fn stacked(heading: &str) -> String {
         match heading.contains(' ') || heading.len() <= 9 {
             true => heading.replace(' ', "\n"),
             false => heading.replace('-', "-\n"),
@@ -46,7 +46,7 @@ impl Sheet {
     }
 
     /// The table as Markdown, for the files of `reports/`.
-    pub fn markdown(&self) -> String {
+    pub(crate) fn markdown(&self) -> String {
         let rows: Vec<Vec<String>> =
             self.rows.iter().map(|row| row.iter().map(|cell| literal(cell)).collect()).collect();
         self.table(presets::ASCII_MARKDOWN, &rows).trim_fmt()

@@ -13,7 +13,7 @@ pub struct Tally {
     /// counterexample is counted in `different` instead.
     pub holding: usize,
     /// The number of properties that are refuted, as their scenario expects.
-    pub on_purpose: usize,
+    pub(crate) on_purpose: usize,
     /// The number of refuted properties for which the scenario states no expected verdict.
     pub refuted: usize,
     /// The number of verdicts that differ from the expected ones.

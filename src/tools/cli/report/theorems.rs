@@ -13,7 +13,7 @@ impl kept::Finding for Row {
 
 /// Builds the table of `dynamo theorems`, with one row for each cluster configuration and one
 /// column for each property.
-pub fn sheet(rows: &[Row], faults: u8) -> Sheet {
+pub(crate) fn sheet(rows: &[Row], faults: u8) -> Sheet {
     let columns = PROPERTIES.iter().map(|property| property.name());
     let head = ["configuration"].into_iter().chain(columns).chain(["states", "seconds"]);
     let row = |row: &Row| {
@@ -25,7 +25,7 @@ pub fn sheet(rows: &[Row], faults: u8) -> Sheet {
 }
 
 /// Returns the legend that explains the cells of [`sheet`].
-pub fn legend(rows: &[Row], question: &Effort) -> String {
+pub(crate) fn legend(rows: &[Row], question: &Effort) -> String {
     let faults = question.most;
     let gets = match question.gets {
         Gets::Two => "at most two gets",

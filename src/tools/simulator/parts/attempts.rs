@@ -9,7 +9,7 @@
 //! dotted version vectors, this check detects a second application only if it has a different
 //! request id.
 
-use dynamo_properties::long::Write;
+use dynamo_properties::history::Write;
 use dynamo_protocol::ids::RequestId;
 use dynamo_protocol::versions::Dot;
 use std::collections::HashMap;

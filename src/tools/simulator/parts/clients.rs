@@ -5,12 +5,12 @@ use crate::base::queue::Time;
 use crate::parts::load::Task;
 use crate::parts::places::NO_CLIENT;
 use crate::parts::secrets::{secrets, seed_of};
-use dynamo_properties::long::{Begun, Write};
+use dynamo_properties::history::{Begun, Write};
 use dynamo_protocol::ids::{ClientId, RequestId};
 use dynamo_protocol::message::Answer;
 use dynamo_protocol::versions::Context;
+use dynamo_transport::encryption::{Encryption, Role};
 use dynamo_transport::endpoint::{Endpoint, QUEUE_BYTES};
-use dynamo_transport::seal::{Role, Seal};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -121,10 +121,10 @@ impl Clients {
             NO_CLIENT => &mut self.console,
             client => &mut self.all[client as usize].line,
         };
-        if self.is_sealed && line.endpoint.seal.is_none() {
+        if self.is_sealed && line.endpoint.encryption.is_none() {
             let me = !u64::from(client);
-            line.endpoint.seal =
-                Some(Box::new(Seal::new(secrets(&[Role::Client]), me, seed_of(me, 0))));
+            line.endpoint.encryption =
+                Some(Box::new(Encryption::new(secrets(&[Role::Client]), me, seed_of(me, 0))));
         }
         line
     }

@@ -183,7 +183,7 @@ impl Disk {
             let before = (self.visible.get(&name).cloned(), self.durable.get(&name).cloned());
             self.committed.insert(name.clone(), before);
         }
-        self.has_news |= !name.is_mark();
+        self.has_news |= !name.is_rollback_counter();
         self.must_sync |= durability == Durability::Durable;
         match durability {
             Durability::Durable => _ = self.durable.remove(&name),

@@ -22,7 +22,7 @@ use crate::parts::attempts::{Attempts, Breach};
 use crate::parts::disk::Change;
 use crate::parts::versions::{Version, hash_of, name_of, number_of};
 use crate::results::outcome::Violation;
-use dynamo_properties::long::{Begun, History, Write};
+use dynamo_properties::history::{Begun, History, Write};
 use dynamo_protocol::ids::{ClientId, RequestId, Value};
 use dynamo_protocol::message::{Operation, Request};
 use dynamo_protocol::versions::{Dot, Object};

@@ -1,7 +1,7 @@
 //! Checks that simulated nodes follow the proved model (`models/proofs/refinement/`), and keep the
 //! invariants of a single node (`models/proofs/invariants/`).
 //!
-//! The check needs a node's memory before and after each step, but the shell does not expose it. So
+//! The check needs a node's memory before and after each step, but the server does not expose it. So
 //! the simulated disk records each input, and a copy of the protocol core, the *shadow*, handles
 //! that input again. The check inspects only the shadow, and so cannot change a run.
 

@@ -1,7 +1,7 @@
 //! The fixed encryption secrets of a simulation with `sealed = true`, in which all datagrams are
 //! encrypted and authenticated.
 
-use dynamo_transport::seal::{Role, Secret, Secrets};
+use dynamo_transport::encryption::{Role, Secret, Secrets};
 
 pub(crate) fn secrets(roles: &[Role]) -> Secrets {
     let all = roles.iter().map(|&role| Secret::new(role, [role as u8; 32]));

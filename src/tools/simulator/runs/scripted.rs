@@ -10,7 +10,7 @@ use crate::parts::places::NO_CLIENT;
 use crate::parts::versions::Version;
 use crate::world::{Prepared, World};
 use anyhow::Result;
-use dynamo_properties::long::{Begun, Write};
+use dynamo_properties::history::{Begun, Write};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::ids::{NodeId, RequestId, Value};
 use dynamo_protocol::message::{Answer, Operation, Request};

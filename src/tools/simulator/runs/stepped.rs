@@ -13,7 +13,7 @@ use dynamo_protocol::membership::View;
 use dynamo_protocol::message::{Answer, Message};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::store;
-use dynamo_server::Shell;
+use dynamo_server::Server;
 use dynamo_server::driver::{Commit, Driver as _, InMemory};
 use dynamo_server::node::Now;
 use dynamo_transport::codec::Frame;
@@ -27,7 +27,7 @@ use std::time::Duration;
 pub struct Stepped {
     config: Arc<Config>,
     /// For each node: `Ok` with the running node, or `Err` with its disk while the node is down.
-    nodes: Vec<Result<Box<Shell<Disk>>, Disk>>,
+    nodes: Vec<Result<Box<Server<Disk>>, Disk>>,
     /// The protocol endpoints of all peers and clients, by address.
     ends: BTreeMap<SocketAddr, Endpoint>,
     /// The messages that the nodes have sent, oldest first.
@@ -62,25 +62,25 @@ impl Stepped {
             let effects = core.handle(input);
             let about = about(&self.config, node, self.nodes.len() as u32);
             let (random, now) = (stream(0, node.0), Now::default());
-            let shell = Shell::new(about, (core, effects), random, now);
-            self.nodes[index] = Ok(Box::new(shell));
+            let server = Server::new(about, (core, effects), random, now);
+            self.nodes[index] = Ok(Box::new(server));
             return self.exchange(node);
         }
-        let shell = self.nodes[index].as_mut().ok().with_context(|| format!("{node} is down"))?;
+        let server = self.nodes[index].as_mut().ok().with_context(|| format!("{node} is down"))?;
         let (from, frame) = match input {
             Input::Peer { from, view, message, ambient } => {
-                shell.ambient = Some(ambient);
+                server.ambient = Some(ambient);
                 (Place::Node(from.0 as u32), Frame::Peer { from, view, message })
             }
             Input::Client { request, ambient } => {
-                shell.ambient = Some(ambient);
+                server.ambient = Some(ambient);
                 (CLIENTS, Frame::Request(request))
             }
             input => {
                 if let Input::Timer(timer) = input {
-                    ensure!(shell.stop_timer(timer), "{node} has not set the timer {timer}");
+                    ensure!(server.stop_timer(timer), "{node} has not set the timer {timer}");
                 }
-                shell.step(input);
+                server.step(input);
                 return self.exchange(node);
             }
         };
@@ -93,8 +93,8 @@ impl Stepped {
     /// loses its whole disk.
     pub fn crash(&mut self, node: NodeId, erases: bool) {
         let machine = &mut self.nodes[node.0 as usize];
-        if let Ok(shell) = machine {
-            let mut disk = std::mem::take(shell.node_mut().store_mut());
+        if let Ok(server) = machine {
+            let mut disk = std::mem::take(server.node_mut().store_mut());
             disk.crash();
             *machine = Err(disk);
         }
@@ -105,22 +105,22 @@ impl Stepped {
 
     pub fn flush(&mut self, node: NodeId) {
         match &mut self.nodes[node.0 as usize] {
-            Ok(shell) => shell.node_mut().store_mut().flush(),
+            Ok(server) => server.node_mut().store_mut().flush(),
             Err(disk) => disk.flush(),
         }
     }
 
     /// Marks the disk of a running node as full, or as no longer full.
     pub fn fill(&mut self, node: NodeId, is_full: bool) {
-        if let Ok(shell) = &mut self.nodes[node.0 as usize] {
-            shell.node_mut().store_mut().is_full = is_full;
+        if let Ok(server) = &mut self.nodes[node.0 as usize] {
+            server.node_mut().store_mut().is_full = is_full;
         }
     }
 
     /// Returns a hash of a node's state, or of its disk while the node is down.
     pub fn digest(&self, node: NodeId) -> [u8; 32] {
         match &self.nodes[node.0 as usize] {
-            Ok(shell) => shell.node().digest(),
+            Ok(server) => server.node().digest(),
             Err(disk) => store::digest(disk),
         }
     }
@@ -139,19 +139,19 @@ impl Stepped {
                 end.release(Duration::ZERO);
                 while let Some(datagram) = end.next(Duration::ZERO) {
                     is_quiet = false;
-                    if let Ok(shell) = &mut self.nodes[node.0 as usize] {
-                        shell.receive(*from, &datagram.bytes);
-                        while shell.handle_next() {}
+                    if let Ok(server) = &mut self.nodes[node.0 as usize] {
+                        server.receive(*from, &datagram.bytes);
+                        while server.handle_next() {}
                     }
                 }
             }
             let mut sent = Vec::new();
-            if let Ok(shell) = &mut self.nodes[node.0 as usize] {
+            if let Ok(server) = &mut self.nodes[node.0 as usize] {
                 let commit = |disk: &mut Disk| {
                     disk.commit();
                     Ok::<_, Infallible>(Commit::Done)
                 };
-                let Ok(()) = InMemory { shell, now: Now::default(), commit, sent: &mut sent }
+                let Ok(()) = InMemory { server, now: Now::default(), commit, sent: &mut sent }
                     .commit_and_send();
             }
             is_quiet &= sent.is_empty();

@@ -88,7 +88,7 @@ fn the_default_faults_violate_no_property() {
     assert!(violations(&outcome, Property::MonotonicReads) > runs / 3);
 }
 
-/// Tests the code around the protocol core (the shell) with large objects, full queues and slow
+/// Tests the code around the protocol core (the server) with large objects, full queues and slow
 /// disks.
 #[test]
 fn large_values_and_slow_disks_break_no_promise() {
@@ -147,7 +147,7 @@ fn no_deleted_value_returns_while_tombstones_are_removed() {
 /// for any put.
 ///
 /// There is one exception. If a neighbour is silent when a node restarts, the node cannot tell
-/// whether its disk is an old backup (`marks.rs` in the core). The node then starts a new
+/// whether its disk is an old backup (`rollback.rs` in the core). The node then starts a new
 /// incarnation, which adds an entry to contexts.
 #[test]
 #[ignore = "slow: `.ci/run slow` runs it"]

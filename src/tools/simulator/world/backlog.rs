@@ -9,7 +9,7 @@
 use crate::parts::versions::name_of;
 use crate::parts::writers::Period;
 use crate::world::World;
-use dynamo_properties::long::Write;
+use dynamo_properties::history::Write;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Each kind of work may take this many times as long as in the control run.

@@ -6,7 +6,7 @@ use crate::parts::clients::{Asks, Waiting};
 use crate::parts::load::Task;
 use crate::parts::versions::{Version, name_of};
 use crate::world::{Happening, World};
-use dynamo_properties::long::{Begun, Write};
+use dynamo_properties::history::{Begun, Write};
 use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::internal::PutResult;
 use dynamo_protocol::message::{Answer, Operation, Replicas, Request};

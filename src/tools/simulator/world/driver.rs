@@ -4,7 +4,7 @@
 use crate::parts::places::Place;
 use crate::world::World;
 use crate::world::host::Host;
-use dynamo_server::Shell;
+use dynamo_server::Server;
 use dynamo_server::driver::{Commit, Driver};
 use dynamo_server::node::Now;
 use dynamo_transport::codec::Datagram;
@@ -21,7 +21,7 @@ pub(crate) struct Machine<'a> {
 
 impl Machine<'_> {
     pub(crate) fn new(world: &mut World, node: u32) -> Machine<'_> {
-        let reaped = world.hosts[node as usize].shell.reaped();
+        let reaped = world.hosts[node as usize].server.reaped();
         Machine { world, node, reaped }
     }
 
@@ -32,10 +32,10 @@ impl Machine<'_> {
     /// Makes the node handle `datagrams`. As on a real node, an answer that does not depend on a
     /// write is sent before the commit.
     pub(crate) fn receive(&mut self, datagrams: &[(SocketAddr, Vec<u8>)]) {
-        datagrams.iter().for_each(|(from, datagram)| self.shell().receive(*from, datagram));
+        datagrams.iter().for_each(|(from, datagram)| self.server().receive(*from, datagram));
         if !self.host().node().store().has_uncommitted() {
             let at = self.now().at;
-            self.shell().release(at);
+            self.server().release(at);
         }
     }
 }
@@ -43,8 +43,8 @@ impl Machine<'_> {
 impl Driver for Machine<'_> {
     type Error = Infallible;
 
-    fn shell(&mut self) -> &mut Shell {
-        &mut self.world.hosts[self.node as usize].shell
+    fn server(&mut self) -> &mut Server {
+        &mut self.world.hosts[self.node as usize].server
     }
 
     fn now(&self) -> Now {
@@ -58,7 +58,7 @@ impl Driver for Machine<'_> {
     /// Begins the commit, which takes simulated time. When the commit finishes,
     /// [`World::committed`] sends the datagrams that waited for it.
     fn commit(&mut self) -> Result<Commit, Infallible> {
-        let reaps = self.host().shell.reaped() > self.reaped;
+        let reaps = self.host().server.reaped() > self.reaped;
         self.world.begin_commit(self.node, reaps);
         Ok(Commit::Pending)
     }

@@ -13,7 +13,7 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{Message, Request, SameLayout};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::Member;
-use dynamo_server::Shell;
+use dynamo_server::Server;
 use dynamo_server::delays::Lengths;
 use dynamo_server::driver::Driver as _;
 use dynamo_server::gossip::Pace;
@@ -35,7 +35,7 @@ const MAX_WAITING: usize = 4096;
 
 pub(crate) struct Host {
     /// The simulated node. While the node is down, only the disk inside this value matters.
-    pub(crate) shell: Shell<WithTrees<Disk>>,
+    pub(crate) server: Server<WithTrees<Disk>>,
     pub(crate) log: Option<SimulatedLog>,
     /// The node's position in the simulated network, which determines its address. It starts equal
     /// to the node's number, and changes when two nodes swap addresses.
@@ -111,11 +111,11 @@ pub(crate) fn about(config: &Arc<Config>, id: NodeId, nodes: u32) -> About {
 
 impl Host {
     pub(crate) fn node(&self) -> &Node<WithTrees<Disk>> {
-        self.shell.node()
+        self.server.node()
     }
 
     pub(crate) fn disk_mut(&mut self) -> &mut Disk {
-        self.shell.node_mut().store_mut()
+        self.server.node_mut().store_mut()
     }
 
     pub(crate) fn is_up(&self) -> bool {
@@ -125,8 +125,8 @@ impl Host {
     /// Returns the node's answer to a status request. Returns `None` if the node would not answer,
     /// because it is down, is still verifying its disk, or must stop.
     pub(crate) fn status(&self, digests: Digests) -> Option<Status> {
-        let answers = self.is_up() && !self.node().is_verifying() && !self.shell.must_stop();
-        answers.then(|| self.shell.status_at_once(digests))
+        let answers = self.is_up() && !self.node().is_verifying() && !self.server.must_stop();
+        answers.then(|| self.server.status_at_once(digests))
     }
 
     /// Records that one of the faults that keep the node down has ended. Returns true if no such
@@ -142,7 +142,7 @@ impl World {
     pub(crate) fn order(&mut self, node: u32, inputs: impl IntoIterator<Item = Input>) {
         self.hosts[node as usize].is_busy = true;
         let Ok(()) = Machine::new(self, node).iterate_without_timers(|machine| {
-            inputs.into_iter().for_each(|input| machine.shell().step(input));
+            inputs.into_iter().for_each(|input| machine.server().step(input));
             Ok(())
         });
     }
@@ -236,7 +236,7 @@ impl World {
             sockets.suspicions.extend(host.node().suspects().map(|peer| (node, peer.0 as u32)));
         }
         if let Some(log) = &mut host.log {
-            let disk = host.shell.node().store();
+            let disk = host.server.node().store();
             log.commit(disk, disk.must_sync);
         }
         host.disk_mut().commit();
@@ -248,7 +248,7 @@ impl World {
         Machine::new(self, node).release();
         let host = &mut self.hosts[node as usize];
         host.is_busy = false;
-        if host.shell.has_closed(host.inbox.is_empty()) {
+        if host.server.has_closed(host.inbox.is_empty()) {
             return self.stop(node);
         }
         match host.inbox.is_empty() {
@@ -305,8 +305,8 @@ impl World {
 
     /// Schedules a wake-up for the node's next deadline, unless an earlier wake-up is scheduled.
     fn set_alarm(&mut self, node: u32) {
-        let Host { shell, woken, process, .. } = &mut self.hosts[node as usize];
-        let next = shell.next_deadline().map(|next| Time::after_start(next).max(self.now));
+        let Host { server, woken, process, .. } = &mut self.hosts[node as usize];
+        let next = server.next_deadline().map(|next| Time::after_start(next).max(self.now));
         if let Some(next) = next.filter(|next| woken.is_none_or(|woken| *next < woken)) {
             *woken = Some(next);
             self.queue.push(next, Happening::Wake { node, process: *process });

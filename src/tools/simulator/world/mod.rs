@@ -275,7 +275,7 @@ impl World {
     pub(crate) fn finish(&mut self) -> (Outcome, Tally<Deviation>) {
         self.outcome.runs = 1;
         self.outcome.requests = self.workload.begun;
-        self.hosts.iter().for_each(|host| self.counters.add_all(host.shell.counters()));
+        self.hosts.iter().for_each(|host| self.counters.add_all(host.server.counters()));
         for (name, value) in self.counters.iter() {
             self.outcome.add(name, value);
         }
@@ -290,7 +290,7 @@ impl World {
     /// Returns the value of the counter `name`, summed over the simulator and all nodes. The sum
     /// includes the counts of node processes that have crashed.
     pub(crate) fn count(&self, name: &str) -> u64 {
-        let of_nodes = self.hosts.iter().map(|host| host.shell.counters().get(name));
+        let of_nodes = self.hosts.iter().map(|host| host.server.counters().get(name));
         self.counters.get(name) + of_nodes.sum::<u64>()
     }
 

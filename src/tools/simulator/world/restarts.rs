@@ -11,11 +11,11 @@ use dynamo_protocol::door::{Input, Start};
 use dynamo_protocol::ids::{ClientId, NodeId};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::versions::Incarnation;
-use dynamo_server::Shell;
+use dynamo_server::Server;
 use dynamo_server::node::About;
 use dynamo_server::trees::WithTrees;
+use dynamo_transport::encryption::Role;
 use dynamo_transport::last_session_of;
-use dynamo_transport::seal::Role;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use std::collections::VecDeque;
 
@@ -29,11 +29,11 @@ impl World {
         let skew = self.draw_skew();
         let incarnation = Incarnation(self.give());
         let start = Start::Bootstrap { incarnation };
-        let shell = self.start(node, 0, skew, Disk::default(), start);
+        let server = self.start(node, 0, skew, Disk::default(), start);
         self.places.add(node);
         self.hosts.push(Host {
             file: self.files.addresses(),
-            shell,
+            server,
             log: self.setup.machines.log.then(SimulatedLog::new),
             place: node,
             is_stopped: false,
@@ -73,10 +73,10 @@ impl World {
             false => Start::Restart { latest },
             true => Start::Amnesia { incarnation, latest },
         };
-        let shell = self.start(node, process, skew, disk, start);
+        let server = self.start(node, process, skew, disk, start);
         self.hosts[node as usize].file = self.files.addresses();
         let host = &mut self.hosts[node as usize];
-        (host.shell, host.woken, host.is_busy, host.is_flushing) = (shell, None, false, false);
+        (host.server, host.woken, host.is_busy, host.is_flushing) = (server, None, false, false);
         host.old_disks = 0;
         self.verify(node, incarnation);
     }
@@ -89,7 +89,7 @@ impl World {
         skew: i64,
         mut disk: Disk,
         start: Start,
-    ) -> Shell<WithTrees<Disk>> {
+    ) -> Server<WithTrees<Disk>> {
         let id = NodeId(node.into());
         let (lengths, queue_bytes) = (self.setup.timers, self.setup.machines.queue_kib << 10);
         let founders = self.files.founders();
@@ -103,12 +103,12 @@ impl World {
         let mut core = Node::new(self.files.config.clone(), id, WithTrees::new(disk));
         let effects = core.handle(Input::Start(start));
         let random = self.random_of(node, process);
-        let mut shell = Shell::new(about, (core, effects), random, self.clock(skew));
+        let mut server = Server::new(about, (core, effects), random, self.clock(skew));
         if self.setup.sealed {
-            shell.seal(secrets(&[Role::Member, Role::Client]), seed_of(id.0, process));
+            server.encrypt(secrets(&[Role::Member, Role::Client]), seed_of(id.0, process));
         }
-        self.files.hosts.iter().for_each(|(member, address)| shell.relocate(*member, *address));
-        shell
+        self.files.hosts.iter().for_each(|(member, address)| server.relocate(*member, *address));
+        server
     }
 
     fn random_of(&self, node: u32, process: u32) -> Xoshiro256PlusPlus {
@@ -149,8 +149,8 @@ impl World {
     pub(crate) fn crash(&mut self, node: u32, erases: bool) {
         let host = &mut self.hosts[node as usize];
         if host.is_up() {
-            self.counters.add_all(host.shell.counters());
-            *host.shell.counters_mut() = Default::default();
+            self.counters.add_all(host.server.counters());
+            *host.server.counters_mut() = Default::default();
         }
         host.faults += 1;
         host.process += 1;
@@ -174,7 +174,7 @@ impl World {
     fn recover_log(&mut self, node: u32, erases: bool) {
         let host = &mut self.hosts[node as usize];
         let Some(log) = &mut host.log else { return };
-        let disk = host.shell.node_mut().store_mut();
+        let disk = host.server.node_mut().store_mut();
         let reaps = host.reaps && disk.has_uncommitted();
         log.commit(disk, false);
         let (torn, records) = log.crash(&mut self.random.nodes);

@@ -4,7 +4,7 @@
 use super::{Shared, locked};
 use crate::torture::siblings;
 use anyhow::{Result, ensure};
-use dynamo_properties::long::{History, Write};
+use dynamo_properties::history::{History, Write};
 use dynamo_protocol::versions::Context;
 use dynamo_simulator::live::Finished;
 use dynamo_simulator::pbs::Histogram;

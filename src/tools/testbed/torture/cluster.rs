@@ -12,7 +12,7 @@ use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::Strategy;
 use dynamo_protocol::settings::{Quorum, ReadRepair, Settings};
 use dynamo_protocol::versions::Incarnation;
-use dynamo_server::Shell;
+use dynamo_server::Server;
 use dynamo_server::driver::{Commit, Driver as _, InMemory};
 use dynamo_server::node::Now;
 use dynamo_transport::codec::Datagram;
@@ -46,7 +46,7 @@ const STARTS: u32 = 4;
 pub(super) struct Cluster {
     configs: Vec<NodeConfig>,
     protocol: Arc<Config>,
-    nodes: [Option<Shell<RecordedDisk>>; NODES],
+    nodes: [Option<Server<RecordedDisk>>; NODES],
     /// The client's endpoint of the wire protocol.
     client: Endpoint,
     /// The datagrams in flight, each with its sender.
@@ -97,10 +97,10 @@ impl Cluster {
             if let Some(started) = guarded(&mut self.failures, begin) {
                 let about = config.about(protocol.clone(), started.0.id())?;
                 let random = stream(rand::random(), rand::random());
-                let shell = Shell::new(about, started, random, self.clock());
-                self.nodes[node] = Some(shell);
+                let server = Server::new(about, started, random, self.clock());
+                self.nodes[node] = Some(server);
                 if self.asks && !bootstrap {
-                    self.turn(node, |shell| shell.step(Input::Verify { life, latest }));
+                    self.turn(node, |server| server.step(Input::Verify { life, latest }));
                 }
                 self.deliver();
                 return Ok(());
@@ -112,7 +112,7 @@ impl Cluster {
     /// Increments every node's rollback counter. If a disk is later restored to its state before
     /// this call, the node can detect that.
     pub(super) fn mark(&mut self) {
-        (0..NODES).for_each(|node| self.turn(node, |shell| shell.step(Input::Mark)));
+        (0..NODES).for_each(|node| self.turn(node, |server| server.step(Input::Mark)));
         self.deliver();
     }
 
@@ -123,7 +123,7 @@ impl Cluster {
     }
 
     pub(super) fn node(&self, node: usize) -> Option<&Node<RecordedDisk>> {
-        self.nodes[node].as_ref().map(Shell::node)
+        self.nodes[node].as_ref().map(Server::node)
     }
 
     /// Sends a request to a node, and returns its answer.
@@ -174,14 +174,14 @@ impl Cluster {
 
     /// Runs one event-loop iteration of node `at`, with `act` as its input. Commits the writes and
     /// sends the resulting datagrams.
-    fn turn(&mut self, at: usize, act: impl FnOnce(&mut Shell<RecordedDisk>)) {
+    fn turn(&mut self, at: usize, act: impl FnOnce(&mut Server<RecordedDisk>)) {
         self.iterate(at, act, |disk| disk.commit().map(|_| Commit::Done));
     }
 
     /// Runs one event-loop iteration of node `at`, and commits its writes. The node is not told
     /// that the commit has finished. It therefore does not send the datagrams that depend on the
     /// commit.
-    pub(super) fn commit(&mut self, at: usize, act: impl FnOnce(&mut Shell<RecordedDisk>)) {
+    pub(super) fn commit(&mut self, at: usize, act: impl FnOnce(&mut Server<RecordedDisk>)) {
         self.iterate(at, act, |disk| disk.commit().map(|_| Commit::Pending));
     }
 
@@ -190,17 +190,17 @@ impl Cluster {
     fn iterate(
         &mut self,
         at: usize,
-        act: impl FnOnce(&mut Shell<RecordedDisk>),
+        act: impl FnOnce(&mut Server<RecordedDisk>),
         commit: fn(&mut RecordedDisk) -> Result<Commit, DiskError>,
     ) {
-        let (now, Some(mut shell)) = (self.clock(), self.nodes[at].take()) else { return };
+        let (now, Some(mut server)) = (self.clock(), self.nodes[at].take()) else { return };
         let mut sent = Vec::new();
-        let mut driver = InMemory { shell: &mut shell, now, commit, sent: &mut sent };
+        let mut driver = InMemory { server: &mut server, now, commit, sent: &mut sent };
         let receive = |driver: &mut InMemory<'_, _, _>| {
-            act(driver.shell);
+            act(driver.server);
             Ok(())
         };
-        self.nodes[at] = guarded(&mut self.failures, || driver.iterate(receive)).map(|()| shell);
+        self.nodes[at] = guarded(&mut self.failures, || driver.iterate(receive)).map(|()| server);
         if let Ok(from) = self.configs[at].listen() {
             self.network.extend(sent.into_iter().map(|datagram| (from, datagram)));
         }
@@ -228,7 +228,7 @@ impl Cluster {
             // The partition affects only traffic between nodes. The client can reach every node.
             let arrives = sender.is_none() || !(is_cut(sender) || is_cut(receiver));
             if let Some(receiver) = receiver.filter(|_| arrives) {
-                self.turn(receiver, |shell| shell.receive(from, &datagram.bytes));
+                self.turn(receiver, |server| server.receive(from, &datagram.bytes));
             }
         }
     }

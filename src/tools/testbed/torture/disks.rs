@@ -287,7 +287,7 @@ impl Cluster {
         let put = Operation::Put { context: None, value: Some(Value(value)) };
         let request = self.request(&name(dice.random_range(0..KEYS)), put);
         let ambient = Ambient { stamp: Stamp(clients.writes), epoch: Epoch(rand::random()) };
-        self.commit(node, |shell| shell.step(Input::Client { request, ambient }));
+        self.commit(node, |server| server.step(Input::Client { request, ambient }));
         ensure!(self.node(node).is_some(), "n{node} has exited: {:?}", self.failures);
         Ok(())
     }

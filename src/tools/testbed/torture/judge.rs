@@ -3,7 +3,8 @@
 //! had read.
 
 use dynamo_models::cluster_model::hashed::fingerprint;
-use dynamo_properties::long::{self, History};
+use dynamo_properties::history;
+use dynamo_properties::history::History;
 use dynamo_protocol::ids::{Key, RequestId, Value};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -80,7 +81,7 @@ pub fn judge(writes: &[Write], seen: &[Seen]) -> Wrongs {
         }
     }
     for Seen { node, key, siblings } in seen {
-        let mut known: Vec<(RequestId, long::Write)> = Vec::new();
+        let mut known: Vec<(RequestId, history::Write)> = Vec::new();
         for (id, value) in siblings {
             if readable(id, key).is_some_and(|write| write.value == *value) {
                 known.push((*id, numbers[id]));
@@ -88,7 +89,7 @@ pub fn judge(writes: &[Write], seen: &[Seen]) -> Wrongs {
                 invented.push(format!("{key} at node {node} returns {id}"));
             }
         }
-        let returned: Vec<long::Write> = known.iter().map(|(_, write)| *write).collect();
+        let returned: Vec<history::Write> = known.iter().map(|(_, write)| *write).collect();
         let covered = history.covered_by(&returned);
         for (write, number) in writes.iter().zip(0..).filter(|(write, _)| write.key == *key) {
             if write.outcome == Outcome::Acknowledged && !covered.contains(&number) {

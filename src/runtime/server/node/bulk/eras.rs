@@ -29,7 +29,7 @@
 //! Read repair and anti-entropy only add copies. Reaping removes only writes that a delete has
 //! replaced. **A new mechanism that moves a copy must end the era at the receiver.**
 
-use super::Shell;
+use super::Server;
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::membership::LayoutHash;
 use dynamo_protocol::store::{RecordKey, Store};
@@ -80,7 +80,7 @@ pub(in crate::node) fn name_after(
     found.map(|(name, _)| name)
 }
 
-impl Shell {
+impl Server {
     /// Returns the horizon for a scan's next page: the moment after which new records may be
     /// omitted. This is `asked`, the horizon that the client has sent, if it is still valid.
     /// Otherwise it is a new horizon at the present moment.

@@ -1,7 +1,7 @@
 //! Answers *inquiries*, the requests with which a client scans keys or compares replicas
 //! (`wire/inquiry.rs`). Each answer reads only a limited number of records and bytes.
 
-use super::Shell;
+use super::Server;
 use dynamo_protocol::ids::{Key, NodeId, Value};
 use dynamo_protocol::merkle::{self, Hash, Path, TreeNode};
 use dynamo_protocol::ring::RangeId;
@@ -17,7 +17,7 @@ const MAX_NAMES: usize = 4 * MAX_OBJECTS;
 /// The node stops adding objects to an answer once it has hashed this many bytes for that answer.
 const MAX_HASHED_BYTES: usize = 8 * MAX_BYTES;
 
-impl Shell {
+impl Server {
     pub(super) fn excerpt(&self, inquiry: &Inquiry, reader: Option<NodeId>) -> Excerpt {
         match inquiry {
             Inquiry::Copies(scan) => Excerpt::Copies(self.scanned(scan, reader)),

@@ -7,7 +7,7 @@ mod tests;
 
 pub(super) use eras::{CENSUS, Era, name_after};
 
-use super::Shell;
+use super::Server;
 use dynamo_protocol::config::DurabilityMode;
 use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::{Key, NodeId};
@@ -19,7 +19,7 @@ use dynamo_protocol::versions::Object;
 use dynamo_transport::inquiry::Inquiry;
 use dynamo_transport::scan::{Copies, MAX_OBJECTS, Page, Scan, Span};
 
-impl Shell {
+impl Server {
     pub(super) fn page(&mut self, scan: &Scan) -> Page {
         let copies = match Inquiry::inside(scan) {
             Some((asked, inquiry)) => {

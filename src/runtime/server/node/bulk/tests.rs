@@ -72,7 +72,7 @@ impl Store for NumberedDisk {
     }
 }
 
-type Owner = Shell<WithTrees<NumberedDisk>>;
+type Owner = Server<WithTrees<NumberedDisk>>;
 
 fn address(id: u64) -> SocketAddr {
     ([127, 0, 0, 1], 1 + id as u16).into()
@@ -94,23 +94,23 @@ fn owner(id: u64) -> Owner {
     let founders = (0..3).map(|id| (NodeId(id), address(id))).collect();
     let (lengths, pace) = (Lengths::DEFAULT, Pace::Fixed);
     let about = About { me: member(id), config, founders, lengths, pace, queue_bytes: QUEUE_BYTES };
-    Shell::new(about, (node, effects), SeedableRng::seed_from_u64(id), Now::default())
+    Server::new(about, (node, effects), SeedableRng::seed_from_u64(id), Now::default())
 }
 
-fn store(owner: &mut Shell, key: &str, object: &Object) {
+fn store(owner: &mut Server, key: &str, object: &Object) {
     owner.step(Input::Import { key: key.into(), object: object.clone() });
 }
 
-fn hand_off(owner: &mut Shell, key: &str) {
+fn hand_off(owner: &mut Server, key: &str) {
     let message = SameLayout::Handoff { key: key.into(), object: object(0, "v") }.into();
     owner.frame(address(1), Frame::Peer { from: NodeId(1), view: owner.node.view(), message });
 }
 
 /// Stores the key `k-old` and begins a scan. Then creates `k-new`, overwrites `k-old`, and runs
 /// `event`. Returns the keys that the same scan gets when it asks for the page again.
-fn scanned_after(event: impl Fn(&mut Shell)) -> String {
+fn scanned_after(event: impl Fn(&mut Server)) -> String {
     let (owner, mut horizons) = (&mut owner(0), Horizons::default());
-    let mut keys = |owner: &mut Shell| {
+    let mut keys = |owner: &mut Server| {
         let scan = Scan { span: Span::of("k".into()), hints: false };
         let page = owner.page(&horizons.request(NodeId(0), &scan));
         let objects = horizons.answer(page).unwrap().copies.objects;
@@ -140,7 +140,7 @@ fn a_horizon_ends_with_a_refill_a_cleanup_or_too_many_hints() {
     }
     for (hints, keys) in [(MAX_HANDED_OFF, "k-old"), (MAX_HANDED_OFF + 1, "k-new k-old")] {
         let event =
-            |owner: &mut Shell| (0..hints).for_each(|key| hand_off(owner, &key.to_string()));
+            |owner: &mut Server| (0..hints).for_each(|key| hand_off(owner, &key.to_string()));
         assert_eq!(scanned_after(event), keys);
     }
 }
@@ -170,7 +170,7 @@ fn a_scan_misses_no_object_that_a_cleanup_turns_into_hints() {
     let (from, view, message) = (NodeId(1), owner.node.view(), news.into());
     owner.frame(address(1), Frame::Peer { from, view, message });
     let page =
-        |owner: &mut Shell, hints| owner.page(&Scan { span: Span::of("k".into()), hints }).copies;
+        |owner: &mut Server, hints| owner.page(&Scan { span: Span::of("k".into()), hints }).copies;
     assert_eq!((owner.node.hints(), page(owner, false).objects.len()), (0, 1));
     let mut copies = page(owner, true);
     owner.step(Input::Timer(Timer::Settle));
@@ -267,7 +267,7 @@ fn a_busy_cluster_is_whole_once_no_old_write_is_missing() {
 #[test]
 fn a_search_that_pauses_confirms_no_range_and_continues() {
     let missed = object(1, "w");
-    let fill = |owner: &mut Shell| {
+    let fill = |owner: &mut Server| {
         (0..2 * MAX_LAGGING).for_each(|key| store(owner, &key.to_string(), &missed))
     };
     for is_deep in [false, true] {

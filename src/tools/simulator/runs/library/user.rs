@@ -4,7 +4,7 @@
 use super::system::SharedWorld;
 use crate::parts::versions::number_of;
 use dynamo_client::{Client, ClientError, Context, Doubt, Key, PutError, Read, Value};
-use dynamo_properties::long::Write;
+use dynamo_properties::history::Write;
 use dynamo_protocol::level::Quorum;
 use dynamo_protocol::message::{Answer, Operation, Refusal, Request};
 use std::net::SocketAddr;

@@ -4,7 +4,7 @@
 //! The simulator runs the production node with the clients and faults of a tiny scenario. The model
 //! of that scenario must have a run with the same answers, and must refute each property that the
 //! simulated run violates. If so, the simulated run lies *inside* the model, and otherwise
-//! *outside*. A run outside means that the node's I/O layer (the shell) gives the protocol core an
+//! *outside*. A run outside means that the node's I/O layer (the server) gives the protocol core an
 //! input that the model lacks. A verdict "holds" could then be false for real nodes.
 
 mod allowances;

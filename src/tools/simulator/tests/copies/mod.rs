@@ -138,7 +138,7 @@ fn a_copy_never_calls_its_original_and_both_can_grow() {
                 network.stop(copy);
                 network.machines[copy].file.hosts = hosts.clone();
             }
-            if network.machines[copy].shell.is_none() {
+            if network.machines[copy].server.is_none() {
                 network.start(copy, Flag::None);
             }
         }
@@ -168,7 +168,7 @@ fn a_member_that_leaves_in_the_copy_hands_nothing_to_the_original() {
         network.wait(20_000);
         network.start(copies[3], Flag::None);
         network.wait(10_000);
-        let former = network.machines[copies[3]].shell.as_ref().unwrap().node();
+        let former = network.machines[copies[3]].server.as_ref().unwrap().node();
         assert!(!former.is_member() && former.hints() > 0);
     });
 }

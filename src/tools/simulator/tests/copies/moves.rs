@@ -11,8 +11,8 @@ use dynamo_protocol::membership::{Command, Step};
 /// Returns how many messages the running nodes have dropped because of an unexpected source
 /// address.
 fn dropped(network: &Network) -> u64 {
-    let shells = network.machines.iter().filter_map(|it| it.shell.as_ref());
-    let counters = shells.flat_map(|it| it.counters().iter());
+    let servers = network.machines.iter().filter_map(|it| it.server.as_ref());
+    let counters = servers.flat_map(|it| it.counters().iter());
     counters.filter(|(name, _)| *name == "refused-spoofed").map(|(_, count)| count).sum()
 }
 

@@ -16,9 +16,9 @@ fn resolve(network: &mut Network, machine: usize) {
     let hosts = ours.map(|it| (it.id, it.address)).collect();
     let machine = &mut network.machines[machine];
     machine.file.hosts = hosts;
-    if let Some(shell) = &mut machine.shell {
+    if let Some(server) = &mut machine.server {
         for (node, address) in &machine.file.hosts {
-            internal::resolve_host(shell, &node.to_string(), *address);
+            internal::resolve_host(server, &node.to_string(), *address);
         }
     }
 }

@@ -14,10 +14,10 @@ use dynamo_server::delays::Lengths;
 use dynamo_server::driver::{Commit, Driver as _, InMemory};
 use dynamo_server::gossip::Pace;
 use dynamo_server::node::{About, Now};
-use dynamo_server::{Shell, internal};
+use dynamo_server::{Server, internal};
 use dynamo_transport::codec::{Datagram, Frame};
+use dynamo_transport::encryption::{Encryption, Role, Secret, Secrets};
 use dynamo_transport::endpoint::{Endpoint, QUEUE_BYTES};
-use dynamo_transport::seal::{Role, Seal, Secret, Secrets};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{Rng as _, SeedableRng as _};
 use std::collections::BTreeMap;
@@ -81,9 +81,9 @@ pub(super) struct Machine {
     /// address to which the peer has sent, as behind some NATs.
     pub(super) forgets_callers: bool,
     pub(super) file: File,
-    /// The node's disk while the node is stopped. While the node runs, `shell` owns the disk.
+    /// The node's disk while the node is stopped. While the node runs, `server` owns the disk.
     pub(super) disk: Disk,
-    pub(super) shell: Option<Shell<Disk>>,
+    pub(super) server: Option<Server<Disk>>,
 }
 
 #[derive(Clone, Copy)]
@@ -142,8 +142,8 @@ impl Network {
     fn add_client(&mut self, side: Option<Side>) -> usize {
         let (client, address) = (self.clients.len(), self.new_address());
         let mut endpoint = Endpoint::new(0, QUEUE_BYTES);
-        let seal = |it| Box::new(Seal::new(it, u64::MAX - client as u64, [client as u8; 32]));
-        endpoint.seal = self.secrets.clone().map(seal);
+        let seal = |it| Box::new(Encryption::new(it, u64::MAX - client as u64, [client as u8; 32]));
+        endpoint.encryption = self.secrets.clone().map(seal);
         self.clients.push(Client { side, address, endpoint });
         client
     }
@@ -174,15 +174,15 @@ impl Network {
 
     pub(super) fn stop(&mut self, machine: usize) {
         let machine = &mut self.machines[machine];
-        if let Some(shell) = machine.shell.take() {
-            machine.disk = shell.into_store().crashed();
+        if let Some(server) = machine.server.take() {
+            machine.disk = server.into_store().crashed();
         }
     }
 
     /// Starts or restarts a node.
     pub(super) fn start(&mut self, machine: usize, flag: Flag) {
         self.stop(machine);
-        let Machine { side, id, address, sources, file, disk, shell, .. } =
+        let Machine { side, id, address, sources, file, disk, server, .. } =
             &mut self.machines[machine];
         *sources = Default::default();
         let founders = file.founders.iter().map(|(id, at)| member(*id, *at)).collect();
@@ -209,16 +209,16 @@ impl Network {
             queue_bytes: QUEUE_BYTES,
         };
         let random = Xoshiro256PlusPlus::seed_from_u64(self.random.next_u64());
-        let shell = shell.insert(Shell::new(about, (core, effects), random, self.now));
+        let server = server.insert(Server::new(about, (core, effects), random, self.now));
         if let Some(secrets) = &self.secrets {
             let mut seed = [0; 32];
             self.random.fill_bytes(&mut seed);
-            shell.seal(secrets.clone(), seed);
+            server.encrypt(secrets.clone(), seed);
         }
         for (node, address) in &file.hosts {
-            internal::resolve_host(shell, &node.to_string(), *address);
+            internal::resolve_host(server, &node.to_string(), *address);
         }
-        shell.step(Input::Verify { life: incarnation, latest });
+        server.step(Input::Verify { life: incarnation, latest });
     }
 
     pub(super) fn wait(&mut self, ms: usize) {
@@ -266,8 +266,8 @@ impl Network {
         arriving.retain(|_| self.draw(100) > 0);
         for machine in &mut self.machines {
             for datagram in machine.work(&arriving, self.now) {
-                let shell = machine.shell.as_mut().expect("it has sent");
-                let from = machine.sources.choose(datagram.to, shell).unwrap_or(machine.address);
+                let server = machine.server.as_mut().expect("it has sent");
+                let from = machine.sources.choose(datagram.to, server).unwrap_or(machine.address);
                 self.in_flight.push(Flight { side: Some(machine.side), from, datagram });
             }
             if machine.forgets_callers {
@@ -302,24 +302,24 @@ impl Machine {
     fn work(&mut self, arriving: &[Flight], now: Now) -> Vec<Datagram> {
         let mut sent = Vec::new();
         let mine = Vec::from_iter(arriving.iter().filter(|it| self.is_at(it.datagram.to)));
-        let Some(shell) = &mut self.shell else { return sent };
+        let Some(server) = &mut self.server else { return sent };
         for flight in &mine {
             self.sources.received(flight.from, flight.datagram.to);
         }
-        if mine.is_empty() && shell.next_deadline().is_none_or(|due| now.at < due) {
+        if mine.is_empty() && server.next_deadline().is_none_or(|due| now.at < due) {
             return sent;
         }
         let commit = |_: &mut Disk| Ok::<_, Infallible>(Commit::Done);
-        let Ok(()) = InMemory { shell, now, commit, sent: &mut sent }.iterate(|driver| {
+        let Ok(()) = InMemory { server, now, commit, sent: &mut sent }.iterate(|driver| {
             for Flight { side, from, datagram } in mine {
-                let shell = driver.shell();
-                let inputs = shell.inputs();
-                shell.receive(*from, &datagram.bytes);
-                while shell.handle_next() {}
+                let server = driver.server();
+                let inputs = server.inputs();
+                server.receive(*from, &datagram.bytes);
+                while server.handle_next() {}
                 let is_foreign =
                     side.is_some_and(|it| it != self.side && !it.is_twin_of(self.side));
                 assert!(
-                    !is_foreign || shell.inputs() == inputs,
+                    !is_foreign || server.inputs() == inputs,
                     "{:?} acts for {side:?}",
                     self.side
                 );

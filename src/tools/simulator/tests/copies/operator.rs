@@ -40,7 +40,7 @@ impl Network {
             forgets_callers: false,
             file,
             disk: Disk::default(),
-            shell: None,
+            server: None,
         });
         self.machines.len() - 1
     }
@@ -83,7 +83,7 @@ impl Network {
             let table = if original < FOUNDERS { &mut file.founders } else { &mut file.hosts };
             table.insert(id, address);
             let copy = self.add(Side::Copy, id, address, File::default());
-            let running = self.machines[original].shell.as_ref().unwrap();
+            let running = self.machines[original].server.as_ref().unwrap();
             self.machines[copy].disk = running.node().store().crashed();
             copies.push(copy);
         }
@@ -94,8 +94,8 @@ impl Network {
     }
 
     fn status(&self, machine: usize, digests: Digests) -> Option<Status> {
-        let shell = self.machines[machine].shell.as_ref()?;
-        (!shell.node().is_verifying()).then(|| shell.status_at_once(digests))
+        let server = self.machines[machine].server.as_ref()?;
+        (!server.node().is_verifying()).then(|| server.status_at_once(digests))
     }
 
     pub(super) fn members(&self, machine: usize) -> Option<Box<Members>> {
@@ -230,8 +230,8 @@ impl Network {
         let addresses =
             |it: &Layout| Vec::from_iter(it.members().iter().map(|it| it.address.clone()));
         let mut text = String::new();
-        for Machine { side, id, address, shell, .. } in &self.machines {
-            let Some(known) = shell.as_ref().and_then(|it| it.node().membership()) else {
+        for Machine { side, id, address, server, .. } in &self.machines {
+            let Some(known) = server.as_ref().and_then(|it| it.node().membership()) else {
                 continue;
             };
             let next = known.change().map(|it| addresses(&it.layout));

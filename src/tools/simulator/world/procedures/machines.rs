@@ -36,7 +36,7 @@ impl World {
             self.stop(node);
         } else if !std::mem::replace(&mut host.is_busy, true) {
             let Ok(()) = Machine::new(self, node).iterate(|machine| {
-                machine.shell().close();
+                machine.server().close();
                 Ok(())
             });
         }
@@ -78,7 +78,7 @@ impl World {
             host.disk_mut().put(name, record, Durability::Durable);
         }
         if let Some(log) = &mut host.log {
-            log.commit(host.shell.node().store(), true);
+            log.commit(host.server.node().store(), true);
         }
         host.disk_mut().commit();
         self.look_at_disk(node, false);
@@ -88,14 +88,14 @@ impl World {
     /// has not restored that disk, this is a false alarm, and is reported as a violation.
     pub(crate) fn check_old_disk(&mut self, node: u32) {
         let host = &mut self.hosts[node as usize];
-        if std::mem::replace(&mut host.old_disks, host.shell.old_disks()) == host.old_disks {
+        if std::mem::replace(&mut host.old_disks, host.server.old_disks()) == host.old_disks {
             return;
         }
         if !host.is_restored {
             let what = format!("n{node} takes its healthy disk for a backup");
             self.judge.wrong(Property::NoFalseFailure, self.now, what);
         }
-        host.is_restored &= host.shell.must_stop();
+        host.is_restored &= host.server.must_stop();
     }
 
     /// Erases the disks that could bring deleted values back, as the operator's manual demands, and
@@ -109,7 +109,7 @@ impl World {
             let host = &self.hosts[node as usize];
             let core = host.node();
             let joins = !core.is_member() && core.membership().is_some_and(|it| it.has(core.id()));
-            let is_refused = (host.is_restored && host.shell.must_stop())
+            let is_refused = (host.is_restored && host.server.must_stop())
                 || (self.files.has_reaped && joins && core.hints() > 0);
             if is_refused && host.is_up() {
                 self.stop(node);

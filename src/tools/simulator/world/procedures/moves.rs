@@ -36,7 +36,7 @@ impl World {
         for node in 0..self.setup.nodes {
             let host = &self.hosts[node as usize];
             if host.is_up()
-                && withholds_hints(&host.shell)
+                && withholds_hints(&host.server)
                 && self.operator.runbook.corrected.insert(node)
             {
                 self.counters.count("stale-files");

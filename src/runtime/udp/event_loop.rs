@@ -1,0 +1,417 @@
+//! The event loop of a UDP node: a [`Driver`] with a socket, the machine's clocks and a disk.
+
+use super::NodeError;
+use super::config::NodeConfig;
+use super::gather::Gather;
+use super::hosts::Hosts;
+use super::probe::Probe;
+use super::recording::{self, RecordedDisk};
+use super::socket::Socket;
+use super::start;
+use super::stop::Stopper;
+use dynamo_client::wire::now_us;
+use dynamo_client::wire::socket::Received;
+use dynamo_protocol::config::Config;
+use dynamo_protocol::door::{Effects, Input};
+use dynamo_protocol::node::Node;
+use dynamo_protocol::ring::Ring;
+use dynamo_protocol::versions::Incarnation;
+use dynamo_server::Server;
+use dynamo_server::driver::{Commit, Driver};
+use dynamo_server::internal::last_batching_of_node;
+use dynamo_server::node::{About, Now};
+use dynamo_transport::codec::Datagram;
+use dynamo_transport::counters::Counters;
+use dynamo_transport::last_session_of;
+use mio::{Events, Interest, Poll, Token, Waker};
+use rand_xoshiro::Xoshiro256PlusPlus;
+use rand_xoshiro::rand_core::SeedableRng as _;
+use std::cmp::Reverse;
+use std::io::ErrorKind;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// The maximum number of datagrams read in one batch. An event-loop iteration reads at most two
+/// batches. A higher limit would delay the first answer, and a lower one would sync the disk more
+/// often.
+const MAX_BATCH_DATAGRAMS: usize = 256;
+
+/// The node commits once this many bytes of writes are pending, even if more frames are waiting.
+const MAX_BATCH_BYTES: usize = 16 << 20;
+
+const SOCKET: Token = Token(0);
+const STOP: Token = Token(1);
+
+/// A node with its socket and its disk. [`UdpServer::run`] runs its event loop on the calling thread.
+pub struct UdpServer {
+    name: String,
+    pub(crate) server: Server<RecordedDisk>,
+    pub(crate) socket: Socket,
+    pub(crate) poll: Poll,
+    clock: Clock,
+    stopper: Stopper,
+    probe: Probe,
+    gather: Gather,
+    /// Resolves the members' host names. `None` if the configuration has no host names.
+    hosts: Option<Hosts>,
+    /// Whether the socket may hold datagrams that were not read yet.
+    readable: bool,
+    flush_every: Duration,
+    /// The deadline for syncing the buffered writes to disk; `None` if there are none.
+    next_flush: Option<Duration>,
+}
+
+/// The machine's clocks, plus any injected clock error.
+struct Clock {
+    started: Instant,
+    /// How far the node's clock is ahead of the machine's, in milliseconds: an injected fault.
+    ahead_ms: i64,
+}
+
+impl Clock {
+    fn of(config: &NodeConfig) -> Clock {
+        let ahead_ms = config.faults.as_ref().map_or(0, |faults| faults.clock_ahead_ms);
+        Clock { started: Instant::now(), ahead_ms }
+    }
+
+    fn now(&self) -> Now {
+        let clock_us = now_us().saturating_add_signed(1000 * self.ahead_ms);
+        Now { at: self.started.elapsed(), clock_us }
+    }
+}
+
+/// A protocol core that has just started, in three parts: its configuration; the node and its first
+/// effects; and the input that makes the node check for a rolled-back disk.
+type Core = (Arc<Config>, (Node<RecordedDisk>, Effects), Input);
+
+fn start_core(config: &NodeConfig, bootstrap: bool) -> Result<Core, NodeError> {
+    let protocol = Arc::new(config.protocol()?);
+    let latest = last_session_of(Clock::of(config).now().clock_us / 1000);
+    let incarnation = Incarnation(rand::random());
+    let started = start::start(config, &protocol, bootstrap, incarnation, latest)?;
+    Ok((protocol, started, Input::Verify { life: incarnation, latest }))
+}
+
+fn server_of(
+    config: &NodeConfig,
+    about: About,
+    bound: SocketAddr,
+    started: (Node<RecordedDisk>, Effects),
+    now: Now,
+) -> Server<RecordedDisk> {
+    let mut server =
+        Server::new(about, started, Xoshiro256PlusPlus::from_seed(rand::random()), now);
+    server.store_id = Some(server.node().store().log().last().life.store());
+    let damaged = server.node().store().damaged_records;
+    if damaged > 0 {
+        server.counters_mut().add("damaged-records", damaged);
+    }
+    dynamo_server::internal::name_cluster(&mut server, config.cluster.name.clone());
+    dynamo_server::internal::listen(&mut server, bound, dynamo_client::internal::is_local);
+    server
+}
+
+impl UdpServer {
+    /// Binds the address, opens the disk and starts the core. `bootstrap` says that the node is
+    /// new.
+    pub fn open(config: &NodeConfig, bootstrap: bool) -> Result<UdpServer, NodeError> {
+        config.check()?;
+        let secrets = config.read_secrets()?;
+        // Bind first: a second process for the same node must fail before it changes the disk.
+        let socket = Socket::listen(config)?;
+        let hosts =
+            (!config.hosts.is_empty()).then(|| Hosts::new(config, secrets.clone())).transpose()?;
+        let founded = hosts.as_ref().map_or(config, |hosts| &hosts.config);
+        let (protocol, started, verify) = start_core(founded, bootstrap)?;
+        let mut udp = UdpServer::around(config, protocol, socket, started)?;
+        if let Some(hosts) = &hosts {
+            hosts.watch(&udp.stopper.waker)?;
+        }
+        udp.hosts = hosts;
+        if let Some(secrets) = secrets {
+            udp.server.encrypt(secrets, rand::random());
+        }
+        udp.follow_hosts();
+        udp.server.step(verify);
+        Ok(udp)
+    }
+
+    /// Gives the server the latest addresses of host names. Returns true if the core has to restart
+    /// (`hosts.rs`).
+    fn follow_hosts(&mut self) -> bool {
+        self.hosts.as_mut().is_some_and(|hosts| hosts.tell(&mut self.server))
+    }
+
+    /// Restarts the core with the initial layout that most other initial members use (`hosts.rs`).
+    /// For the protocol, this is a crash followed by a restart.
+    fn restart(mut self) -> Result<UdpServer, NodeError> {
+        let Some(Hosts { config, secrets, me, .. }) = &self.hosts else { return Ok(self) };
+        tracing::warn!(
+            "{} starts again: the other founders have resolved the host names differently",
+            self.name
+        );
+        self.server.node_mut().store_mut().flush()?;
+        // Drop the old server first, because it holds the lock on the data folder.
+        drop(self.server);
+        let (protocol, started, verify) = start_core(config, false)?;
+        let about =
+            About { me: me.member(started.0.id()), ..config.about(protocol, started.0.id())? };
+        self.server =
+            server_of(config, about, self.socket.udp().local_addr()?, started, self.clock.now());
+        if let Some(secrets) = secrets {
+            self.server.encrypt(secrets.clone(), rand::random());
+        }
+        self.follow_hosts();
+        self.server.step(verify);
+        self.readable = true;
+        Ok(self)
+    }
+
+    /// Builds a `UdpServer` from its socket and from `started`, a protocol core that has already
+    /// started.
+    pub(crate) fn around(
+        config: &NodeConfig,
+        protocol: Arc<Config>,
+        mut socket: Socket,
+        started: (Node<RecordedDisk>, Effects),
+    ) -> Result<UdpServer, NodeError> {
+        let poll = Poll::new()?;
+        poll.registry().register(socket.udp_mut(), SOCKET, Interest::READABLE)?;
+        let waker = Arc::new(Waker::new(poll.registry(), STOP)?);
+        let (listen, data) = (socket.udp().local_addr()?, config.data.display());
+        tracing::info!("{} listens on {listen}, data in {data}", config.name());
+        if let Some(why) = config.hides_from_others() {
+            tracing::warn!("{why}");
+        }
+        if let Some(faults) = &config.faults {
+            tracing::warn!("{} makes faults on purpose: {faults:?}", config.name());
+            socket.inject_faults(faults, started.0.id())?;
+        }
+        let clock = Clock::of(config);
+        let about = config.about(protocol, started.0.id())?;
+        // Warn about zone names that are suspiciously similar. Take the zones from the current
+        // layout, because the configuration file still has the old ones after `dynamo admin zone`.
+        let members = started.0.membership().into_iter().flat_map(|known| known.members());
+        let members = members.chain((!started.0.is_member()).then_some(&about.me));
+        for warning in
+            dynamo_text_files::internal::similar_zones(members.flat_map(|member| &member.zone))
+        {
+            tracing::warn!("{warning}");
+        }
+        Ok(UdpServer {
+            name: config.name().into(),
+            server: server_of(config, about, listen, started, clock.now()),
+            socket,
+            poll,
+            clock,
+            probe: Probe::new(waker.clone()),
+            gather: Gather::new(),
+            hosts: None,
+            stopper: Stopper { stopped: Arc::default(), waker },
+            readable: true,
+            flush_every: Duration::from_millis(config.flush_ms),
+            next_flush: None,
+        })
+    }
+
+    /// A handle that stops the node from another thread.
+    pub fn stopper(&self) -> Stopper {
+        self.stopper.clone()
+    }
+
+    /// A handle that reads the node's metrics from another thread.
+    pub fn probe(&self) -> Probe {
+        self.probe.clone()
+    }
+
+    /// Returns the ring of the newest layout that the node uses. Its members and its N, R and W may
+    /// differ from those in the configuration file.
+    pub fn ring(&self) -> &Ring {
+        self.server.node().ring()
+    }
+
+    /// Runs the node until it is stopped, and returns its counters.
+    ///
+    /// # Errors
+    /// [`NodeError`] if the disk or the socket fails. Nothing that depends on the failed iteration
+    /// was sent.
+    pub fn run(mut self) -> Result<Counters, NodeError> {
+        let mut events = Events::with_capacity(16);
+        while !self.server.has_closed(!self.readable) {
+            self.wait(&mut events)?;
+            self.iterate(|udp| {
+                if udp.stopper.is_stopped() {
+                    udp.server.close();
+                }
+                udp.server.is_faulty = udp.socket.is_faulty();
+                udp.receive()?;
+                udp.handle_frames()?;
+                udp.gather()
+            })?;
+            self.flush_when_due()?;
+            self.compact()?;
+            self.probe.answer(&self.server);
+            if self.follow_hosts() {
+                self = self.restart()?;
+            }
+        }
+        self.stop_core()?;
+        tracing::info!("{} stops", self.name);
+        Ok(std::mem::take(self.server.counters_mut()))
+    }
+
+    /// Shuts the protocol core down cleanly. First syncs all buffered writes, and then lets the
+    /// core record a clean stop. The order matters, because that record claims that no write was
+    /// lost.
+    fn stop_core(&mut self) -> Result<(), NodeError> {
+        let node = self.server.node_mut();
+        node.store_mut().flush()?;
+        _ = node.handle(dynamo_protocol::internal::STOP);
+        self.commit()?;
+        Ok(())
+    }
+
+    fn wait(&mut self, events: &mut Events) -> Result<(), NodeError> {
+        let now = self.clock.now().at;
+        let timeout = if self.readable {
+            Some(Duration::ZERO)
+        } else {
+            let [held, disk] =
+                [self.socket.next_held(), self.server.node().store().next_deadline()]
+                    .map(|due| due.map(|due| due.saturating_duration_since(self.clock.started)));
+            let all = [self.server.next_deadline(), self.next_flush, held, disk];
+            let next = all.into_iter().flatten().min();
+            next.map(|deadline| deadline.saturating_sub(now))
+        };
+        match self.poll.poll(events, timeout) {
+            Err(error) if error.kind() != ErrorKind::Interrupted => return Err(error.into()),
+            _ => {}
+        }
+        // Treat the socket as readable after any event. Even if the event is a request to stop, the
+        // socket may still contain client requests.
+        let is_held_due = self.socket.next_held().is_some_and(|due| due <= Instant::now());
+        self.readable |= !events.is_empty() || is_held_due;
+        Ok(())
+    }
+
+    fn receive(&mut self) -> Result<(), NodeError> {
+        for _ in 0..MAX_BATCH_DATAGRAMS {
+            match self.socket.receive(self.server.counters_mut())? {
+                Received::From(address, length) => {
+                    self.server.receive(address, self.socket.datagram(length));
+                }
+                Received::Nothing => {}
+                Received::Drained => {
+                    self.readable = false;
+                    break;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Handles the frames received in this event-loop iteration. If no write waits for a commit
+    /// yet, first sends the answers that are ready.
+    fn handle_frames(&mut self) -> Result<(), NodeError> {
+        if self.server.node().store().waiting_bytes() == 0 {
+            self.commit_and_send()?;
+        }
+        while self.server.handle_next() {
+            if self.server.node().store().waiting_bytes() > MAX_BATCH_BYTES {
+                self.commit_and_send()?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Handles the datagrams that arrived during this iteration, so that they join the coming
+    /// commit. Otherwise they would wait for two disk syncs. Does nothing if that commit will not
+    /// sync.
+    fn gather(&mut self) -> Result<(), NodeError> {
+        if self.readable || !self.server.node().store().will_sync() {
+            return Ok(());
+        }
+        self.gather.give_way();
+        self.readable = true;
+        self.receive()?;
+        self.handle_frames()
+    }
+
+    /// Compacts the log of a full disk by one step.
+    fn compact(&mut self) -> Result<(), NodeError> {
+        let before = self.server.node().store().last_commit();
+        self.server.node_mut().store_mut().compact()?;
+        // If compaction has made a commit, run `commit_and_send`, which records that commit in the
+        // journal.
+        if self.server.node().store().last_commit() == before {
+            Ok(())
+        } else {
+            self.commit_and_send()
+        }
+    }
+
+    fn flush_when_due(&mut self) -> Result<(), NodeError> {
+        if self.next_flush.is_some_and(|due| due <= self.clock.now().at) {
+            self.server.node_mut().store_mut().flush()?;
+            self.server.counters_mut().count("flushes");
+            self.next_flush = None;
+        }
+        Ok(())
+    }
+}
+
+#[doc(hidden)]
+impl Driver for UdpServer {
+    type Error = NodeError;
+
+    fn server(&mut self) -> &mut Server {
+        &mut self.server
+    }
+
+    fn now(&self) -> Now {
+        self.clock.now()
+    }
+
+    /// Sends `first` together with all other datagrams that are ready. Datagrams for the same
+    /// member are grouped, so that they share system calls. Datagrams to members go before those to
+    /// clients, because one of them carries the work of many clients.
+    fn send(&mut self, first: Datagram) {
+        let mut ready = vec![(first, last_batching_of_node(&self.server))];
+        while let Some(datagram) = self.server.next_datagram() {
+            ready.push((datagram, last_batching_of_node(&self.server)));
+        }
+        ready.sort_by_cached_key(|(Datagram { to, .. }, _)| {
+            Reverse(self.server.trusts(*to).then_some(*to))
+        });
+        for (datagram, batching) in ready {
+            self.socket.queue(datagram, batching, &mut self.server);
+        }
+        self.socket.flush(self.server.counters_mut());
+    }
+
+    fn commit(&mut self) -> Result<Commit, NodeError> {
+        let records = self.server.node_mut().store_mut().commit()?;
+        if records > 0 {
+            self.server.counters_mut().count("commits");
+            self.server.counters_mut().add("records", records);
+        }
+        if !recording::end_turn(self.server.node_mut()) {
+            self.server.counters_mut().count("journal-failed");
+        }
+        let latest = self.next_flush.unwrap_or(self.clock.now().at + self.flush_every);
+        self.next_flush = self.server.node().store().is_buffered().then_some(latest);
+        Ok(Commit::Done)
+    }
+
+    fn check(&mut self) -> Result<(), NodeError> {
+        match self.server.must_stop() {
+            true => Err(start::with_old_data("the data of this node").into()),
+            false => Ok(()),
+        }
+    }
+
+    fn is_drained(&self) -> bool {
+        !self.readable
+    }
+}

@@ -1,0 +1,49 @@
+//! The flag `--delays`, and the results of the searches with a bound on delays.
+
+use clap::Args;
+use dynamo_models::check::internal::Conclusion;
+use dynamo_models::check::{Cleared, Report, Runs};
+use dynamo_models::scenario::{Property, Scenario};
+use serde_json::{Value, json};
+
+#[derive(Args, Clone, Copy, Default)]
+pub(in crate::verify) struct DelaysArg {
+    /// Search only the runs with at most K delays (1 to 8). A delay is a late message, or a
+    /// background round out of turn. With 1 or 2, the search ends even if the cluster changes
+    #[arg(long, value_name = "K")]
+    pub(in crate::verify) delays: Option<u8>,
+}
+
+impl DelaysArg {
+    pub(in crate::verify) fn apply(self, scenario: &mut Scenario) -> anyhow::Result<()> {
+        Ok(self.delays.map_or(Ok(()), |delays| scenario.set_delays(delays))?)
+    }
+}
+
+/// Returns a line that defines a delay, if an inconclusive verdict mentions how many delays were
+/// searched. If the scenario sets its own bound on delays, `limits.rs` prints the definition
+/// instead.
+pub(super) fn legend(all: &[Conclusion]) -> Option<String> {
+    let text =
+        "A bound counts delays. A delay is a late message, or a background round out of turn.";
+    all.iter().any(|it| it.searched.is_some() && it.delays.is_none()).then(|| text.into())
+}
+
+/// Adds the fields `delays` and `placements` to a property's JSON object. They say up to how many
+/// delays no violation was found, overall and for each choice of the keys' owners. Adds nothing if
+/// the report has no such bounds.
+pub(super) fn add_json(object: &mut Value, report: &Report, property: Property) {
+    let placement = |it: &Cleared| {
+        json!({
+            "placement": it.placement,
+            "delays": it.runs.delays(),
+            "delays-without-heartbeats": it.delays_without_heartbeats,
+            "complete": it.runs == Runs::All,
+        })
+    };
+    let cleared = report.cleared(property);
+    if !cleared.is_empty() {
+        object["delays"] = report.delays(property).into();
+        object["placements"] = cleared.iter().map(placement).collect();
+    }
+}

@@ -1,0 +1,272 @@
+//! Builds the scenario that the flags of the command line describe.
+
+use super::{DelaysArg, WithArg};
+use crate::settings::SettingFlags;
+use crate::verify::members::{Members, ZonesArg};
+use crate::verify::scenarios;
+use clap::Args;
+use dynamo_models::scenario::internal::{Down, StandardScenario, refit, select_properties};
+use dynamo_models::scenario::{Choice, Fault, Faults, MAX_NODES, Problem, Property, Scenario};
+use dynamo_protocol::ring::Member;
+use dynamo_protocol::settings::Settings;
+use dynamo_udp::config::NodeConfig;
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// The flags that only describe a new cluster. They cannot be combined with the name of a scenario.
+pub(in crate::verify) const OF_A_NEW_CLUSTER: [&str; 2] = ["config", "zones"];
+
+/// Command-line flags that describe a cluster.
+#[derive(Args, Default)]
+#[group(skip)]
+pub(in crate::verify) struct ClusterFlags {
+    /// Check the settings of this node configuration file. Other flags override them
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    #[command(flatten)]
+    settings: SettingFlags<true>,
+    /// Number of nodes [default: N; N+1 if quorums are sloppy; with --config, all nodes of the file]
+    #[arg(long, value_name = "COUNT")]
+    nodes: Option<u8>,
+    #[command(flatten)]
+    zones: ZonesArg,
+    /// People try these flags, so the error names the right command.
+    #[arg(long = "clients", aliases = ["writers", "readers", "keys"], value_name = "COUNT", hide = true, value_parser = needs_a_file)]
+    _clients: Option<u8>,
+}
+
+fn needs_a_file(_: &str) -> Result<u8, &'static str> {
+    Err("clients and keys are set in a file: write one with `dynamo check --n 3 --print > my.toml`")
+}
+
+/// Command-line flags that change a named scenario. Without a name, the command checks their cluster
+/// in a standard scenario with two clients.
+#[derive(Args, Default)]
+#[group(id = "Question", multiple = true)]
+pub(crate) struct Question {
+    #[command(flatten)]
+    pub(in crate::verify) flags: ClusterFlags,
+    #[arg(long, value_name = "KIND=COUNT,...", help = faults_help(), value_parser = faults)]
+    pub(in crate::verify) faults: Option<FaultFlags>,
+    /// Check only this property; may be repeated. If exactly one property is refuted, its
+    /// counterexample is shown
+    #[arg(long, value_name = "PROPERTY")]
+    pub(in crate::verify) property: Vec<Property>,
+    #[command(flatten)]
+    pub(in crate::verify) bound: DelaysArg,
+    #[command(flatten)]
+    pub(in crate::verify) with: WithArg,
+    /// Print the scenario as a file that you can edit, and check nothing
+    #[arg(long)]
+    pub(crate) print: bool,
+    /// Whether `--outcomes` was given. The command then lists all possible outcomes, and ignores
+    /// the scenario's table `[outcomes]`.
+    #[arg(skip)]
+    pub(in crate::verify) lists_outcomes: bool,
+}
+
+/// The parsed value of `--faults`: its original text, the fault budgets, and the zones that are
+/// down.
+#[derive(Clone, Default)]
+pub(in crate::verify) struct FaultFlags {
+    text: String,
+    budgets: Faults,
+    zones_down: Vec<String>,
+}
+
+pub(in crate::verify) fn faults(text: &str) -> Result<FaultFlags, Problem> {
+    let (mut flags, mut others) =
+        (FaultFlags { text: text.into(), ..FaultFlags::default() }, Vec::new());
+    for part in text.split(',') {
+        match part.split_once('=').filter(|it| it.0.trim().eq_ignore_ascii_case("down")) {
+            Some((_, zone)) if zone.parse::<i64>().is_err() => flags.zones_down.push(zone.into()),
+            _ => others.push(part),
+        }
+    }
+    if !others.is_empty() {
+        flags.budgets = others.join(",").parse()?;
+    }
+    if !flags.zones_down.is_empty() && !Down::of(&flags.budgets).is_none() {
+        return Err(Problem::new("down has both a zone and a number", "give one of the two"));
+    }
+    Ok(flags)
+}
+
+impl Question {
+    /// Prepares the flags for changing a scenario that the user has named. Converts the cluster
+    /// settings, `--nodes` and `--faults` into the equivalent entries of `--with`, such as `r=2`.
+    pub(in crate::verify) fn aim_at_a_scenario(&mut self) -> anyhow::Result<()> {
+        let settings = std::mem::take(&mut self.flags.settings).0;
+        let mut choices =
+            Vec::from_iter(settings.iter().map(|(key, value)| Choice::new(key, value)));
+        choices.extend(self.flags.nodes.take().map(|nodes| Choice::new("nodes", nodes)));
+        if let Some(faults) = self.faults.take() {
+            anyhow::ensure!(
+                faults.zones_down.is_empty(),
+                "down=ZONE does not change a scenario: set down in its [faults], or use --n and --zones"
+            );
+            choices.push(faults.text.parse()?);
+        }
+        self.with.begin_with(choices);
+        Ok(())
+    }
+
+    /// Whether the settings come from a node's configuration file (`--config`).
+    pub(super) fn has_config(&self) -> bool {
+        self.flags.config.is_some()
+    }
+
+    /// The scenario that the flags describe; `None` if no setting was given.
+    pub(crate) fn scenario(&self) -> anyhow::Result<Option<Scenario>> {
+        let Some((nodes, settings)) = self.cluster()? else {
+            let is_about_one =
+                self.flags.zones.nodes(self.flags.nodes)?.is_some() || self.faults.is_some();
+            anyhow::ensure!(
+                !is_about_one && self.flags.settings.keys().next().is_none(),
+                "no cluster was given: add --n, as in --n 3, or --config with a node's file"
+            );
+            return Ok(None);
+        };
+        let FaultFlags { budgets: faults, zones_down, .. } =
+            self.faults.clone().unwrap_or_default();
+        let zoned = self.zoned(&settings)?;
+        let request = StandardScenario {
+            settings,
+            nodes: self.flags.nodes.map_or(nodes, usize::from),
+            zoned_members: zoned.as_deref(),
+            faults,
+            zones_down: &zones_down,
+            properties: &self.property,
+            names_handoff: self.is_given("handoff"),
+            note: self.note(zoned.is_some()),
+            sample_size: self.has_config().then(|| self.flags.nodes.unwrap_or(MAX_NODES)),
+        };
+        let mut scenario = request.build()?;
+        self.narrow(&mut scenario)?;
+        Ok(Some(scenario))
+    }
+
+    fn is_given(&self, setting: &str) -> bool {
+        self.flags.settings.keys().any(|key| key == setting) || self.with.chooses(setting)
+    }
+
+    /// Returns the sentences for the scenario's note that say where its settings and nodes come
+    /// from: a configuration file, or the defaults of this command.
+    fn note(&self, has_zones: bool) -> String {
+        match &self.flags.config {
+            Some(file) if has_zones => format!(
+                " The settings and zones are those of {}. n0, n1, ... are its nodes in their order, \
+                 with equal weights.",
+                file.display()
+            ),
+            Some(file) => format!(
+                " The settings are those of {}. One key is asked for, so it does not matter how the \
+                 ring is partitioned, nor what nodes weigh.",
+                file.display()
+            ),
+            None if self.is_given("quorum") || self.is_given("anti-entropy") => String::new(),
+            None => " Quorums are strict and anti-entropy is off. A node has \
+                          --quorum sloppy --anti-entropy on."
+                .into(),
+        }
+    }
+
+    /// Returns the scenario file for `--print`. `named` lists the scenarios given on the command
+    /// line. The result is empty if the user described the scenario with flags instead.
+    pub(super) fn file_to_print(&self, named: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
+        match named {
+            [] if self.scenario()?.is_some() => Ok(Vec::new()),
+            [name] => Ok(vec![scenarios::file(name)?]),
+            _ => anyhow::bail!(
+                "--print needs one scenario: name it, as in `dynamo check hint --print`, or add --n, as in --n 3"
+            ),
+        }
+    }
+
+    /// Returns a warning to print first, if this check assumes other defaults than `dynamo cluster`
+    /// uses with the same flags. The warning names the difference, and the command that checks the
+    /// settings of `dynamo cluster`.
+    pub(super) fn assumption(&self) -> Option<String> {
+        if self.flags.config.is_some() || !self.flags.settings.keys().any(|key| key == "n") {
+            return None;
+        }
+        let (difference, flags) = match (self.is_given("quorum"), self.is_given("anti-entropy")) {
+            (false, false) => (
+                "This assumes strict quorums and no anti-entropy",
+                "--quorum sloppy --anti-entropy on",
+            ),
+            (false, true) => ("This assumes strict quorums", "--quorum sloppy"),
+            (true, false) => ("Anti-entropy is off in this check", "--anti-entropy on"),
+            (true, true) => return None,
+        };
+        let command = super::commands::this_and(flags);
+        Some(format!("{difference}. To check what `dynamo cluster` runs:\n  {command}\n"))
+    }
+
+    /// Returns the cluster's members as `--config` or `--zones` describes them. Returns `None` if
+    /// neither flag is given, or if no member has a zone.
+    fn zoned(&self, settings: &Settings) -> anyhow::Result<Option<Vec<Member>>> {
+        let members =
+            self.flags.zones.members(self.flags.config.as_deref())?.filter(Members::has_zones);
+        let Some(Members { all: members, source: file, .. }) = members else { return Ok(None) };
+        let count = members.len();
+        anyhow::ensure!(
+            usize::from(self.flags.nodes.unwrap_or(0).max(settings.n)) <= count,
+            "{file} has the zones of only {count} nodes: ask for fewer, or write a scenario with `zones`"
+        );
+        Ok(Some(members))
+    }
+
+    fn cluster(&self) -> anyhow::Result<Option<(usize, Settings)>> {
+        let nodes = self.flags.zones.nodes(self.flags.nodes)?.map(u32::from);
+        if let Some(file) = &self.flags.config {
+            let config = NodeConfig::read(file)?;
+            let settings = self.flags.settings.over(config.cluster.settings, nodes)?;
+            let members = config.nodes.len() + usize::from(config.joiner.is_some());
+            return Ok(Some((members.max(settings.n.into()), settings)));
+        }
+        if !self.flags.settings.keys().any(|key| key == "n") {
+            return Ok(None);
+        }
+        let settings = self.flags.settings.new_cluster(3, nodes)?;
+        Ok(Some((settings.least_nodes().into(), settings)))
+    }
+
+    /// Applies `--delays`, `--with` and `--without` to `scenario`. If `--property` is given, keeps
+    /// only those properties. A property that the scenario does not list is added without an
+    /// expected verdict.
+    pub(crate) fn narrow(&self, scenario: &mut Scenario) -> anyhow::Result<()> {
+        self.bound.apply(scenario)?;
+        self.with.apply(scenario)?;
+        select_properties(scenario, &self.property);
+        // If the scenario stands for a larger cluster, the changes may need more nodes in the
+        // model. The check would add them itself, but `--print` and the error for too many nodes
+        // need them now.
+        refit(scenario)?;
+        self.with.leave_out(scenario, !self.lists_outcomes)
+    }
+}
+
+fn faults_help() -> String {
+    format!(
+        "Budgets of faults, as in crashes=1,drops=1 (of {} and total). With down=2, any two nodes are down throughout, and with down=east, that zone",
+        Fault::budgets()
+    )
+}
+
+/// Parses `512MiB`; a bare number is bytes.
+pub(crate) fn bytes(text: &str) -> Result<u64, String> {
+    let units = [("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10), ("", 1_u64)];
+    let mut parts = units.iter().filter_map(|(name, unit)| Some((text.strip_suffix(name)?, unit)));
+    let bytes = parts
+        .next()
+        .and_then(|(digits, unit)| digits.trim().parse::<u64>().ok()?.checked_mul(*unit));
+    bytes.ok_or("write a size as in 512MiB or 4GiB".into())
+}
+
+/// Parses `30s`, `5m` or `1h`; a bare number is seconds.
+pub(crate) fn duration(text: &str) -> Result<Duration, String> {
+    let seconds = text.parse().map(Duration::from_secs);
+    let time = seconds.or_else(|_| humantime::parse_duration(text));
+    time.map_err(|_| "write a time as in 30s, 5m or 1h".into())
+}
