@@ -2,7 +2,7 @@
 //!
 //! | property | Stateright checks |
 //! |---|---|
-//! | `no-lost-write` and the other invariants | `always`. `models/properties/property.rs` says what each means, and `cluster_model/properties/` evaluates it |
+//! | `no-lost-write` and the other invariants | `always`. `models/properties/property.rs` says what each means, and `cluster_model/evaluation/` evaluates it |
 //! | `converges` | `always`: if nothing has to happen any more, the replicas agree |
 //! | `linearizable` | `always`: its `LinearizabilityTester` accepts the clients' history |
 //! | a mechanism of `reaches`, a line of `[outcomes]` | `sometimes` |

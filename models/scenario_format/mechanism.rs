@@ -6,7 +6,7 @@
 //! `condition.rs` instead.
 //!
 //! Faults and other actions of the environment are not mechanisms. They are `Kind`s of action
-//! (`scenario/kind.rs`).
+//! (`kind.rs`).
 
 use super::{Durability, Fault, Problem, ReadRepair, Scenario, Versioning};
 use dynamo_protocol::named;

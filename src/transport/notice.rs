@@ -19,7 +19,7 @@ pub enum Notice {
     /// The node has stalled recently, or reaches fewer than half of the members. A put to this node
     /// might be slow, so the client should prefer another node.
     Stalls,
-    /// The node has just started, and puts must now be addressed to this alias (`wire/alias.rs`).
+    /// The node has just started, and puts must now be addressed to this alias (`alias.rs`).
     Alias(NodeId),
 }
 

@@ -3,7 +3,7 @@
 //! scenario. `docs/proofs.md` lists the rules in a table.
 //!
 //! Each theorem assumes certain settings, and a maximum number of lost disks. All other faults may
-//! happen any number of times. `tests/falsifier/` and `tests/proved.rs` try to refute the rules.
+//! happen any number of times. `tests/falsifier/` and `models/tests/checker/proved.rs` try to refute the rules.
 
 use super::Promise;
 use crate::scenario::internal::Down;

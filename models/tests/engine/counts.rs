@@ -97,7 +97,7 @@ fn traces_are_the_shortest() {
     let mut refuted = Vec::new();
     for (name, model) in models() {
         let exact = explore_exactly(&model);
-        // Skip the properties about the future of a state. `tests/continuations.rs` tests them.
+        // Skip the properties about the future of a state. `tests/cluster_model/continuations.rs` tests them.
         for property in asked(&model).into_iter().filter(|p| !p.is_about_continuations()) {
             let ours = model.search(&[property], Limits::default(), &mut |_| true);
             let trace = ours.trace(property);

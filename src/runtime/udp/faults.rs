@@ -26,7 +26,7 @@ pub(crate) const MAX_REORDER_MS: u64 = 1_000;
 /// limit has two reasons. First, tombstone removal assumes that every message arrives within
 /// [`MIN_REAP_MS`](super::config::MIN_REAP_MS), even if reordering adds [`MAX_REORDER_MS`] to the
 /// latency. Second, the transfer of a large frame gives up after 2 s without progress
-/// (`wire/transfers.rs`).
+/// (`src/transport/transfers.rs`).
 pub(crate) const MAX_LATENCY_MS: f64 = 2_000.0;
 
 /// The largest clock error that can be injected, in milliseconds: one year.

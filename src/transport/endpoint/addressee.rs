@@ -7,7 +7,7 @@
 //! names the one node that may coordinate the put. Every other node answers "maybe applied".
 //!
 //! A put names its node by the node's *alias*, an id that changes when the node may have lost its
-//! record of puts (`wire/alias.rs`). Such a node therefore counts as a different node. Senders up
+//! record of puts (`alias.rs`). Such a node therefore counts as a different node. Senders up
 //! to version 0.1.6 use the node's ordinary id, which the node accepts too.
 //!
 //! An address can also pass from one node to another. The new node drops the messages for the old

@@ -93,7 +93,7 @@ pub struct Endpoint {
     pub trusted: Option<BTreeSet<SocketAddr>>,
     /// The node that this endpoint belongs to; `None` on a client.
     pub node: Option<NodeId>,
-    /// The node's alias, the id to which puts must be addressed (`wire/alias.rs`). `None` on a
+    /// The node's alias, the id to which puts must be addressed (`alias.rs`). `None` on a
     /// client, and while a starting node checks whether its disk is an old backup.
     pub alias: Option<NodeId>,
     /// Used only on a client: for each address, the id or alias of the only node that may

@@ -1,6 +1,6 @@
 //! Keeps this node's alias, and the aliases of the members to which it forwards puts. An *alias* is
 //! a second id of a node. It changes whenever the node may have lost its record of the puts that it
-//! has applied. Puts are addressed to the alias, so that no put is applied twice (`wire/alias.rs`).
+//! has applied. Puts are addressed to the alias, so that no put is applied twice (`src/transport/alias.rs`).
 //!
 //! Before this node forwards a put, it needs the alias of the put's coordinator, so the put may
 //! have to wait. To the core, that wait looks like a network delay. This node caches the alias

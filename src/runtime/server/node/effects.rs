@@ -130,7 +130,7 @@ impl Server {
     }
 
     /// Sends `frame` to the member `to`. `addressee` is the receiver's name in the frame's header:
-    /// either the member's id or its alias (`wire/alias.rs`).
+    /// either the member's id or its alias (`src/transport/alias.rs`).
     pub(super) fn send_addressed(&mut self, to: NodeId, addressee: NodeId, frame: &Frame) {
         let addresses = self.book.of(to);
         if addresses.is_empty() {

@@ -1,5 +1,5 @@
 //! Answers *inquiries*, the requests with which a client scans keys or compares replicas
-//! (`wire/inquiry.rs`). Each answer reads only a limited number of records and bytes.
+//! (`src/transport/inquiry.rs`). Each answer reads only a limited number of records and bytes.
 
 use super::Server;
 use dynamo_protocol::ids::{Key, NodeId, Value};
