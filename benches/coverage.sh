@@ -17,7 +17,7 @@ LLVM_PROFILE_FILE=$out/generated.profraw $dynamo check generated --threads 1 >/d
 "$tools/llvm-profdata" merge $out/{written,generated}.profraw -o $out/both.profdata
 
 # Generic code, such as `merkle/tree.rs`, is compiled by the checker and would not be counted.
-sources=(src/protocol/{node/{base/{copies,counts,indexes,rings,targets}.rs,change,requests},merkle/compare.rs,quorum.rs}
+sources=(src/protocol/{node/{base/{copies,counts,indexes,rings,targets}.rs,change,requests},merkle/compare.rs,quorum/mod.rs}
     src/protocol/node/{exchange,hints,layouts,reap,refill,replica,rollback,start}.rs)
 unreached() {
     "$tools/llvm-cov" export --summary-only $dynamo --instr-profile $out/"$1".profdata "${sources[@]}" |

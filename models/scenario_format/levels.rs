@@ -3,7 +3,7 @@
 
 use super::table::Table;
 use super::{Move, Op, Problem, Quorum, Scenario, ScenarioError, Step};
-use dynamo_protocol::level::{Count, Level};
+use dynamo_protocol::quorum::level::{Count, Level};
 use std::fmt;
 
 /// Parses the consistency level and the kind of quorum that may follow the key in a client step.

@@ -12,7 +12,8 @@ pub use participant::{Participant, ParticipantState, Saved};
 
 use crate::message::{Msg, OwnedTimer};
 use dynamo_cluster_model::hashed::Hashed;
-use dynamo_cluster_model::stateright::{JudgedActor, Seen, properties, with_dummy};
+use dynamo_cluster_model::observe::Seen;
+use dynamo_cluster_model::stateright::{JudgedActor, properties, with_dummy};
 use dynamo_cluster_model::{
     ClusterModel, Envelope, Host, ModelError, Process, State, Violated, client_of,
 };

@@ -11,10 +11,10 @@ use super::state::Followed;
 use dynamo_protocol::door::{Effect, Input};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
 use dynamo_protocol::internal::was_declared_down;
-use dynamo_protocol::level::Count;
 use dynamo_protocol::membership::{Membership, Phase, View};
 use dynamo_protocol::message::{Answer, AnyLayout, Message, Replicas};
 use dynamo_protocol::node::{Layouts, OpenRequest};
+use dynamo_protocol::quorum::level::Count;
 use dynamo_protocol::ring::Ring;
 use std::collections::BTreeSet;
 

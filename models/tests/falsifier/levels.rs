@@ -6,7 +6,7 @@ use dynamo_models::analyses::promises::levels::{Question, in_zones, of_owners};
 use dynamo_models::check::{Verdict, check};
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::{Property, Scenario};
-use dynamo_protocol::level::Count;
+use dynamo_protocol::quorum::level::Count;
 use std::collections::BTreeSet;
 
 /// Builds a scenario in which one client runs `steps`. The model adds a get at the end of each run.

@@ -7,7 +7,7 @@ use super::{Outcome, limits, outcome, seeds};
 use dynamo_models::analyses::promises::words::Answer;
 use dynamo_models::analyses::promises::{Promise, is_settled};
 use dynamo_models::scenario::{Fault, Faults, Quorum, Scenario};
-use dynamo_protocol::level::{Count, Level};
+use dynamo_protocol::quorum::level::{Count, Level};
 use rand::{RngExt as _, SeedableRng as _};
 use std::collections::BTreeMap;
 

@@ -2,8 +2,8 @@
 
 use super::{Answer, AnyLayout, Extension, Message, Operation, Replicas, Request, SameLayout};
 use crate::ids::{Key, NodeId};
-use crate::level::Quorum;
 use crate::merkle::Hash;
+use crate::quorum::level::Quorum;
 use core::fmt;
 
 impl fmt::Display for Request {

@@ -1,7 +1,7 @@
 //! Setting values as they come from files and command lines, and the errors for invalid values.
 
-use crate::level::Count;
 use crate::names::{Problem, unknown};
+use crate::quorum::level::Count;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;

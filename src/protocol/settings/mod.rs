@@ -9,7 +9,7 @@ mod given;
 mod promises;
 mod table;
 
-pub use crate::level::Quorum;
+pub use crate::quorum::level::Quorum;
 pub use given::{BadSetting, Given};
 pub use table::{CLUSTER_KEYS, SETTINGS, Setting};
 

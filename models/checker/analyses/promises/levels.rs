@@ -8,7 +8,7 @@
 use super::zones::share_of_keys;
 use crate::scenario::{Property, Settings};
 use dynamo_protocol::ids::NodeId;
-use dynamo_protocol::level::{Count, Demand, Level};
+use dynamo_protocol::quorum::level::{Count, Demand, Level};
 use dynamo_protocol::ring::{Layout, PreferenceList, Ring};
 use serde_json::{Value, json};
 

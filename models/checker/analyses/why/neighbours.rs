@@ -4,8 +4,8 @@
 use crate::cluster_model::placements::has_changes;
 use crate::scenario::internal::together;
 use crate::scenario::{Choice, Fault, Op, Quorum, Scenario, Step};
-use dynamo_protocol::level::Count;
 use dynamo_protocol::policy::Policy;
+use dynamo_protocol::quorum::level::Count;
 use dynamo_protocol::settings::SETTINGS;
 
 /// A protection of the protocol, with the choice that removes it and so re-creates a known bug of

@@ -7,8 +7,8 @@
 
 use super::Server;
 use dynamo_protocol::ids::NodeId;
-use dynamo_protocol::level::Count;
 use dynamo_protocol::message::{Operation, Request};
+use dynamo_protocol::quorum::level::Count;
 use dynamo_protocol::ring::Ring;
 
 /// Describes a quorum that cannot be reached: the node reaches only `got` replicas, and the request

@@ -1,7 +1,7 @@
 //! The flags for the consistency level of one request.
 
 use dynamo_protocol::ids::Key;
-use dynamo_protocol::level::{Count, Level};
+use dynamo_protocol::quorum::level::{Count, Level};
 use dynamo_protocol::ring::Ring;
 use dynamo_transport::status::Status;
 

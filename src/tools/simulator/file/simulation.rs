@@ -7,7 +7,7 @@ use crate::file::setup::{Contact, MAX_MS, Setup};
 use crate::file::steady::Steady;
 use anyhow::{Context as _, Result, anyhow, ensure};
 use dynamo_protocol::config::Config;
-use dynamo_protocol::level::{Count, Level};
+use dynamo_protocol::quorum::level::{Count, Level};
 use dynamo_protocol::ring::Replication;
 use dynamo_server::internal::parse_with_extras;
 use serde::{Deserialize, Serialize};

@@ -6,7 +6,7 @@ use crate::parts::load::{Load, Task};
 use crate::parts::writers::Writers;
 use anyhow::Result;
 use dynamo_protocol::ids::Value;
-use dynamo_protocol::level::{Level, Quorum};
+use dynamo_protocol::quorum::level::{Level, Quorum};
 use rand_xoshiro::Xoshiro256PlusPlus;
 
 #[derive(Clone)]

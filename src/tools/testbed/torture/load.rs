@@ -5,7 +5,7 @@ use super::judge::{Outcome, Returned, Write};
 use super::plan::{Options, Step, Task};
 use dynamo_models::cluster_model::hashed::fingerprint;
 use dynamo_protocol::ids::{Key, RequestId, Value};
-use dynamo_protocol::level::Count;
+use dynamo_protocol::quorum::level::Count;
 use dynamo_protocol::versions::Context;
 use dynamo_udp::client::{Client, PutError, Read, Recorder};
 use std::collections::{BTreeMap, BTreeSet};

@@ -6,7 +6,7 @@ use crate::verify::members::Members;
 use anyhow::{Context as _, Result};
 use dynamo_models::analyses::promises::levels::{LevelAnswer, NONE, in_zones, of_owners};
 use dynamo_models::scenario::Cluster;
-use dynamo_protocol::level::Count;
+use dynamo_protocol::quorum::level::Count;
 use serde_json::Value;
 
 #[derive(clap::Args)]

@@ -5,8 +5,8 @@ use super::system::SharedWorld;
 use crate::parts::versions::number_of;
 use dynamo_client::{Client, ClientError, Context, Doubt, Key, PutError, Read, Value};
 use dynamo_properties::history::Write;
-use dynamo_protocol::level::Quorum;
 use dynamo_protocol::message::{Answer, Operation, Refusal, Request};
+use dynamo_protocol::quorum::level::Quorum;
 use std::net::SocketAddr;
 use std::time::Duration;
 

@@ -27,7 +27,7 @@ pub enum Quorum {
 /// The consistency level of a request. The default waits for the cluster's R or W.
 ///
 /// ```
-/// use dynamo_protocol::level::{Count, Level};
+/// use dynamo_protocol::quorum::level::{Count, Level};
 ///
 /// let all = Level::from(Count::All);
 /// let riak = Level::from(Count::Quorum).with_owners(Count::Number(1)); // r=quorum, pr=1

@@ -1,10 +1,14 @@
 //! Counts the answers to a quorum request. It counts distinct replicas, never messages, because a
 //! duplicate answer must not complete a quorum (museum bug E5).
+//!
+//! [`level`] says how many answers one request needs.
+
+pub mod level;
 
 use crate::encoding::Extended;
 use crate::ids::NodeId;
-use crate::level::Demand;
 use crate::message::Replicas;
+use crate::quorum::level::Demand;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};

@@ -1,10 +1,4 @@
 //! Implements Stateright's `Model` for the cluster model.
-//!
-//! `observe.rs` checks the properties of a cluster from the answers that its clients have seen.
-
-mod observe;
-
-pub use observe::Seen;
 
 use crate::rules::ClusterModel;
 use crate::state::{Action, State, Violated};
