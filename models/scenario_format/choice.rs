@@ -84,7 +84,7 @@ pub fn together(choices: impl IntoIterator<Item = Choice>) -> Option<Choice> {
 /// Applies one `key=value` pair whose key is not a protocol setting. `applied_to` handles the
 /// settings itself.
 fn set(scenario: &mut Scenario, key: &str, value: &str) -> Result<(), Problem> {
-    if let Some((_, choices)) = Policy::DECISIONS.iter().find(|decision| decision.0 == key) {
+    if let Some((_, choices)) = Policy::accepted().find(|decision| decision.0 == key) {
         let is_known = scenario.cluster.policy.choose(key, value);
         return if is_known { Ok(()) } else { Err(unknown(key, value, choices)) };
     }

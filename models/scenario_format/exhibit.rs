@@ -130,7 +130,7 @@ fn enumerated(root: &Table<'_>, about: &Table<'_>) -> Result<Enumerated, Scenari
 }
 
 fn changes(above: &Table<'_>) -> Result<Vec<(String, String)>, ScenarioError> {
-    let decisions = Policy::DECISIONS.iter().map(|(decision, _)| *decision);
+    let decisions = Policy::accepted().map(|(decision, _)| decision);
     let known: Vec<&str> = CLUSTER_KEYS.iter().copied().chain(decisions).collect();
     let mut changes = Vec::new();
     for (key, offset, value) in above.entries() {

@@ -1,6 +1,7 @@
 //! Finds and reads scenario files.
 
 use super::{MAX_FILE_BYTES, Problem, Scenario, ScenarioError, limits};
+use super::{parse, spelling};
 use dynamo_protocol::names::nearest;
 use std::fs::File;
 use std::io::Read;
@@ -46,6 +47,16 @@ impl Scenario {
     pub fn load(path: impl AsRef<Path>) -> Result<Self, ScenarioError> {
         let (text, file) = read(path.as_ref())?;
         Self::parse(&text, &file)
+    }
+
+    /// Like [`Self::load`], but also returns a warning for each key that no longer has an effect.
+    pub fn load_with_warnings(path: &Path) -> Result<(Self, Vec<String>), ScenarioError> {
+        let (text, file) = read(path)?;
+        let scenario = Self::parse(&text, &file)?;
+        let retired = parse::document(&text, &file, spelling::normalise, parse::retired_decisions)?;
+        let warning =
+            |key| format!("{file}: `{key}` in [policy] no longer has an effect; remove it");
+        Ok((scenario, retired.into_iter().map(warning).collect()))
     }
 
     /// Reads all scenarios at a path, in the order of [`Self::files`]. Each comes with its name:

@@ -195,12 +195,12 @@ fn cluster<'t>(
 /// Parses `[policy]`, the protocol decisions that can be changed to re-create known bugs. Entries
 /// of the table `above` override those of `[policy]`.
 fn policy<'t>(root: &Table<'t>, above: Option<&Table<'t>>) -> Result<Policy, ScenarioError> {
-    let names: Vec<&str> = Policy::DECISIONS.iter().map(|(decision, _)| *decision).collect();
+    let names: Vec<&str> = Policy::accepted().map(|(decision, _)| decision).collect();
     let own = root.table("[policy]")?;
     own.iter().try_for_each(|own| own.only(&names))?;
     let mut policy = Policy::default();
     for table in own.iter().chain(above) {
-        for &(decision, choices) in Policy::DECISIONS {
+        for (decision, choices) in Policy::accepted() {
             if let Some(choice) = table.string(decision)?
                 && !policy.choose(decision, choice)
             {
@@ -210,6 +210,19 @@ fn policy<'t>(root: &Table<'t>, above: Option<&Table<'t>>) -> Result<Policy, Sce
         }
     }
     Ok(policy)
+}
+
+/// Lists the keys of `[policy]` that name a decision which the core no longer has.
+pub(super) fn retired_decisions(root: &Table<'_>) -> Result<Vec<&'static str>, ScenarioError> {
+    let mut named = Vec::new();
+    if let Some(table) = root.table("[policy]")? {
+        for &(decision, _) in Policy::RETIRED {
+            if table.string(decision)?.is_some() {
+                named.push(decision);
+            }
+        }
+    }
+    Ok(named)
 }
 
 fn clients(root: &Table<'_>, nodes: u8) -> Result<Vec<Vec<Step>>, ScenarioError> {

@@ -222,11 +222,4 @@ impl Scenario {
     pub fn has_old_numbering(&self) -> bool {
         self.faults.zones.scope.has_old_numbering
     }
-
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_old_numbering(mut self) -> Scenario {
-        self.faults.zones.scope.has_old_numbering = true;
-        self
-    }
 }

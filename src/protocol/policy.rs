@@ -6,13 +6,9 @@
 //! always false. The compiler therefore removes the buggy code from a production node.
 
 /// Declares the decisions. Each entry gives a decision's name, the name of its safe choice, and
-/// then its wrong choices. [`Wrong`] is released, so it cannot get new variants. New decisions
-/// therefore go into the block `private`, whose wrong choices become the variants of [`Flaw`].
+/// then its wrong choices.
 macro_rules! decisions {
-    (
-        $($decision:literal: $safe:literal $(, $Wrong:ident = $choice:literal)+;)*
-        private { $($rule:literal: $kept:literal, $Flaw:ident = $broken:literal;)* }
-    ) => {
+    ($($decision:literal: $safe:literal $(, $Wrong:ident = $choice:literal)+;)*) => {
         /// A deliberately wrong protocol choice, which re-creates a known bug. The comments in
         /// `policy.rs` describe each choice.
         #[doc(hidden)]
@@ -21,26 +17,17 @@ macro_rules! decisions {
             $($($Wrong,)+)*
         }
 
-        /// A deliberately wrong protocol choice, like [`Wrong`]. This enum is private to the crate,
-        /// so it can get new variants without breaking compatibility.
-        #[derive(Clone, Copy, Debug)]
-        pub(crate) enum Flaw {
-            $($Flaw,)*
-        }
-
         impl Policy {
             /// The names of the decisions, each with the names of its choices. The safe choice
             /// comes first.
             pub const DECISIONS: &'static [(&'static str, &'static [&'static str])] = &[
                 $(($decision, &[$safe, $(#[cfg(feature = "museum")] $choice,)+]),)*
-                $(($rule, &[$kept, #[cfg(feature = "museum")] $broken]),)*
             ];
 
             /// All wrong choices. Each entry has the decision's name, the choice's name, and the
             /// choice's bit in a `Policy`.
             const WRONG: &'static [(&'static str, &'static str, u128)] = &[
                 $($(#[cfg(feature = "museum")] ($decision, $choice, 1 << Wrong::$Wrong as u64),)+)*
-                $(#[cfg(feature = "museum")] ($rule, $broken, Flaw::$Flaw.bit()),)*
             ];
         }
     };
@@ -48,34 +35,37 @@ macro_rules! decisions {
 
 const _: () = assert!(Policy::WRONG.len() <= 128, "a `Policy` has one bit for each bug");
 
-impl Flaw {
-    /// Returns this flaw's bit in a [`Policy`]. Flaws count down from the highest bit, and the
-    /// variants of [`Wrong`] count up from the lowest, so that they do not collide.
-    const fn bit(self) -> u128 {
-        1 << 127 >> self as u64
-    }
-}
-
 /// The set of known bugs that a node deliberately re-creates. It is empty by default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Policy(u128);
 
 impl Policy {
+    /// Decisions that the core no longer has, with the names of their choices. Stored scenarios and
+    /// journals name them, so [`Policy::choose`] accepts these choices and ignores them.
+    pub const RETIRED: &'static [(&'static str, &'static [&'static str])] = &[
+        ("fetched-keys", &["gained", "all"]),
+        ("ended-cleanup", &["recorded", "repeated"]),
+        ("new-disk-counter", &["far-above", "next"]),
+        ("small-batches", &["count-or-bytes", "count"]),
+        ("refill-at-restart", &["reviewed", "kept"]),
+    ];
+
+    /// All decisions that a file may name: [`Self::DECISIONS`], and then [`Self::RETIRED`].
+    pub fn accepted() -> impl Iterator<Item = (&'static str, &'static [&'static str])> {
+        Policy::DECISIONS.iter().chain(Policy::RETIRED).copied()
+    }
+
     /// Whether the deliberate bug `wrong` is enabled.
     #[inline]
     pub const fn has(self, wrong: Wrong) -> bool {
         cfg!(feature = "museum") && self.0 >> wrong as u64 & 1 == 1
     }
 
-    pub(crate) const fn has_flaw(self, flaw: Flaw) -> bool {
-        cfg!(feature = "museum") && self.0 & flaw.bit() != 0
-    }
-
     /// Selects `choice` for the protocol decision named `decision`. Returns `false` if either name
     /// is unknown.
     pub fn choose(&mut self, decision: &str, choice: &str) -> bool {
-        let mut decisions = Policy::DECISIONS.iter();
-        if !decisions.any(|(name, choices)| *name == decision && choices.contains(&choice)) {
+        if !Policy::accepted().any(|(name, choices)| name == decision && choices.contains(&choice))
+        {
             return false;
         }
         for (_, name, bit) in Policy::WRONG.iter().filter(|(of, ..)| *of == decision) {
@@ -274,122 +264,99 @@ decisions! {
     // Museum bug G3: it overwrites the copy, even if that changed after the trees were compared.
     "exchange": "merges", ExchangeCopies = "copies";
 
-    private {
-        // Correct: a node that has missed a part of a layout change hands its old copies to the
-        // owners. Museum bug E14: it drops them, although the owners may not have fetched them.
-        "unfetched-copy": "handed-off", UnfetchedCopyDropped = "dropped";
+    // Further bugs of the museum. A scenario prints its choices in the order of this list, and
+    // traces store a hash of that text, so an entry must not move.
 
-        // Correct: after a disk loss, a node refuses requests until a member confirms its layout.
-        // Museum bug E15: the node serves at once, with the founding members and quorums.
-        "unconfirmed-layout": "refuses", ServesUnconfirmed = "serves";
+    // Correct: a node that has missed a part of a layout change hands its old copies to the
+    // owners. Museum bug E14: it drops them, although the owners may not have fetched them.
+    "unfetched-copy": "handed-off", UnfetchedCopyDropped = "dropped";
 
-        // Correct: a replica's answer counts only under the layouts in which it was given.
-        // Museum bug E16: a put counts an answer from before a layout change, although the replica
-        // now has a different role.
-        "earlier-answer": "void", EarlierAnswerCounts = "counts";
+    // Correct: after a disk loss, a node refuses requests until a member confirms its layout.
+    // Museum bug E15: the node serves at once, with the founding members and quorums.
+    "unconfirmed-layout": "refuses", ServesUnconfirmed = "serves";
 
-        // Correct: with `one-durable`, all replicas write a put durably while the layout changes.
-        // Museum bug E17: only one replica does, and that one may lose the key.
-        "moving-durability": "all", OneDurableInChange = "one";
+    // Correct: a replica's answer counts only under the layouts in which it was given.
+    // Museum bug E16: a put counts an answer from before a layout change, although the replica
+    // now has a different role.
+    "earlier-answer": "void", EarlierAnswerCounts = "counts";
 
-        // Correct: if a fallback becomes an owner of a key, it hands off its hints of that key
-        // before the layout change ends.
-        // Museum bug E18: the change ends while one disk has both the hint and the owner's copy, so
-        // the put is on fewer than W disks.
-        "gained-hint": "handed-off", GainedHintKept = "kept";
+    // Correct: with `one-durable`, all replicas write a put durably while the layout changes.
+    // Museum bug E17: only one replica does, and that one may lose the key.
+    "moving-durability": "all", OneDurableInChange = "one";
 
-        // Correct: only a current member starts the stages of a layout change in which data moves
-        // and in which gets switch to the new owners.
-        // Museum bug E19: a joining node starts them too, even while the members withdraw the
-        // change.
-        "stage-opener": "member", JoinerOpensStages = "any-node";
+    // Correct: if a fallback becomes an owner of a key, it hands off its hints of that key
+    // before the layout change ends.
+    // Museum bug E18: the change ends while one disk has both the hint and the owner's copy, so
+    // the put is on fewer than W disks.
+    "gained-hint": "handed-off", GainedHintKept = "kept";
 
-        // Correct: if two different layouts have the same version, or two competing changes are in
-        // the same stage, the one with the larger hash wins.
-        // Museum bug E20: each node keeps its own layout, and the cluster stays split.
-        "rival-layouts": "one-wins", RivalLayoutsStay = "both-stay";
+    // Correct: only a current member starts the stages of a layout change in which data moves
+    // and in which gets switch to the new owners.
+    // Museum bug E19: a joining node starts them too, even while the members withdraw the
+    // change.
+    "stage-opener": "member", JoinerOpensStages = "any-node";
 
-        // Correct: if the cluster removes tombstones, a node with a new disk accepts no copies
-        // until half of the members have confirmed its layout.
-        // Museum bug B13: one member's confirmation is enough, although that member may have been
-        // removed while it was down, and still hold deleted values.
-        "refill-source": "confirmed", RefillsFromAnyMember = "any-member";
+    // Correct: if two different layouts have the same version, or two competing changes are in
+    // the same stage, the one with the larger hash wins.
+    // Museum bug E20: each node keeps its own layout, and the cluster stays split.
+    "rival-layouts": "one-wins", RivalLayoutsStay = "both-stay";
 
-        // Correct: if a replica has dropped a request because it had an older layout, the
-        // coordinator resends the request as soon as the replica has the current layout.
-        // Museum bug E21: the coordinator notices that only from `Gossip`. If the replica sends
-        // `News` instead, the request fails.
-        "ask-again": "after-news-too", AskedAgainAfterGossip = "after-gossip";
+    // Correct: if the cluster removes tombstones, a node with a new disk accepts no copies
+    // until half of the members have confirmed its layout.
+    // Museum bug B13: one member's confirmation is enough, although that member may have been
+    // removed while it was down, and still hold deleted values.
+    "refill-source": "confirmed", RefillsFromAnyMember = "any-member";
 
-        // Correct: a layout change may remove a node that is declared down but still runs. The
-        // change first waits for the puts that were forwarded to that node. The removed node
-        // refuses its open gets.
-        // Museum bug E22: these puts and gets time out.
-        "requests-at-removal": "ended", RequestsAbandoned = "abandoned";
+    // Correct: if a replica has dropped a request because it had an older layout, the
+    // coordinator resends the request as soon as the replica has the current layout.
+    // Museum bug E21: the coordinator notices that only from `Gossip`. If the replica sends
+    // `News` instead, the request fails.
+    "ask-again": "after-news-too", AskedAgainAfterGossip = "after-gossip";
 
-        // Correct: with last-writer-wins, a coordinator raises a put's timestamp above that of its
-        // own copy, and above the one that the client has read.
-        // Museum bug H5: the coordinator uses its clock unchanged, as Cassandra does. A write at
-        // level ALL can then lose to an older write.
-        "stamp": "raised", StampAsGiven = "as-given";
+    // Correct: a layout change may remove a node that is declared down but still runs. The
+    // change first waits for the puts that were forwarded to that node. The removed node
+    // refuses its open gets.
+    // Museum bug E22: these puts and gets time out.
+    "requests-at-removal": "ended", RequestsAbandoned = "abandoned";
 
-        // Correct: a member that gains keys in a layout change fetches only those keys.
-        // Earlier releases: the member fetches all its keys again. That is only wasteful. The
-        // choice exists so that traces of those releases still replay.
-        "fetched-keys": "gained", FetchesKeptKeys = "all";
+    // Correct: with last-writer-wins, a coordinator raises a put's timestamp above that of its
+    // own copy, and above the one that the client has read.
+    // Museum bug H5: the coordinator uses its clock unchanged, as Cassandra does. A write at
+    // level ALL can then lose to an older write.
+    "stamp": "raised", StampAsGiven = "as-given";
 
-        // Correct: a node records on its disk that the cleanup after a layout change has ended.
-        // Earlier releases: the node repeats the cleanup at each start. That is only wasteful. The
-        // choice exists so that traces of those releases still replay.
-        "ended-cleanup": "recorded", CleanupRepeated = "repeated";
+    // Canaries: tests use these wrong choices to show that they can fail. The museum has no exhibit
+    // for them.
 
-        // Correct: a node with a new or restored disk continues its rollback counter far above the
-        // value that a neighbour reports.
-        // Earlier releases: the node adds only one. A delayed message with a higher counter from
-        // the lost disk then makes the new disk look like a backup.
-        "new-disk-counter": "far-above", NewDiskAddsOne = "next";
+    // Correct: a refill uses large pages, and omits keys that are created after it began. A
+    // pass that removes tombstones omits new keys too.
+    // Canary: pages are small, and both scans include new keys, so they may never
+    // end.
+    "new-keys": "omitted", ChasesNewKeys = "chased";
 
-        // Correct: a refill uses large pages, and omits keys that are created after it began. A
-        // pass that removes tombstones omits new keys too.
-        // Earlier releases: pages are small, and both scans include new keys, so they may never
-        // end. The choice exists so that journals of those releases still replay.
-        "new-keys": "omitted", ChasesNewKeys = "chased";
+    // Correct: a node resends its rollback counter to a neighbour that refills after a disk
+    // loss. If a restarted node finds that a neighbour has forgotten the counter, it begins a
+    // new incarnation.
+    // Canary: a neighbour with a new disk lets any old backup pass the rollback
+    // check. The restored node then reuses dots and loses a write.
+    "forgotten-counter": "repeated", ForgottenCounterVouches = "vouches";
 
-        // Correct: a node resends its rollback counter to a neighbour that refills after a disk
-        // loss. If a restarted node finds that a neighbour has forgotten the counter, it begins a
-        // new incarnation.
-        // Earlier releases: a neighbour with a new disk lets any old backup pass the rollback
-        // check. The restored node then reuses dots and loses a write.
-        "forgotten-counter": "repeated", ForgottenCounterVouches = "vouches";
+    // Correct: while data moves, a suspected owner gets a fallback that has no other role in
+    // the put. If there is none and the owner is declared down, a node that gains the key
+    // counts for it in the old layout's quorum.
+    // Canary: the owner has no fallback if that node is also an owner in the next
+    // layout, and a sloppy put fails. A put also fails if the cleanup moves its hint while it
+    // is open.
+    "moving-fallback": "replaced", MovingFallbackDropped = "dropped";
 
-        // Correct: while data moves, a suspected owner gets a fallback that has no other role in
-        // the put. If there is none and the owner is declared down, a node that gains the key
-        // counts for it in the old layout's quorum.
-        // Earlier releases: the owner has no fallback if that node is also an owner in the next
-        // layout, and a sloppy put fails. A put also fails if the cleanup moves its hint while it
-        // is open.
-        "moving-fallback": "replaced", MovingFallbackDropped = "dropped";
+    // Correct: a restored node resets the rollback counters that it stores for its neighbours.
+    // Canary: the node keeps the old counters, so a neighbour's equally old backup
+    // passes the rollback check. That neighbour then reuses dots and loses a write.
+    "restored-counters": "reset", RestoredCountersVouch = "kept";
 
-        // Correct: a restored node resets the rollback counters that it stores for its neighbours.
-        // Earlier releases: the node keeps the old counters, so a neighbour's equally old backup
-        // passes the rollback check. That neighbour then reuses dots and loses a write.
-        "restored-counters": "reset", RestoredCountersVouch = "kept";
-
-        // Correct: during a layout change, a request prefers fallbacks that own the key in neither
-        // layout.
-        // Earlier releases: a get may choose the node that gains the key. The get then fails,
-        // because that node is still fetching the key.
-        "first-fallback": "free", FallbackInRingOrder = "next-on-ring";
-
-        // Correct: with `batches = "small"`, nodes with odd ids end a batch at a byte limit, and
-        // the other nodes at an item limit. The checker thus tests both limits.
-        // Earlier releases: all nodes use the item limit. That only tests less. The choice exists
-        // so that traces of those releases still replay.
-        "small-batches": "count-or-bytes", SmallBatchesByCount = "count";
-
-        // Correct: at a restart, a node ends a refill that has no peer left to fetch from.
-        // Earlier releases: such a refill stays open, and no timer ever ends it. The choice exists
-        // so that journals of those releases still replay.
-        "refill-at-restart": "reviewed", RefillNotReviewed = "kept";
-    }
+    // Correct: during a layout change, a request prefers fallbacks that own the key in neither
+    // layout.
+    // Canary: a get may choose the node that gains the key. The get then fails,
+    // because that node is still fetching the key.
+    "first-fallback": "free", FallbackInRingOrder = "next-on-ring";
 }

@@ -372,3 +372,27 @@ fn the_first_lines_give_the_command_that_checks_what_a_cluster_runs() {
         assert!(!stdout.contains("`dynamo cluster`"), "{stdout}");
     }
 }
+
+#[test]
+fn a_retired_choice_of_a_policy_has_no_effect_and_gets_a_warning() {
+    let plain = "format = 1\ncluster = { nodes = 1, n = 1, r = 1, w = 1 }\nclient = [{ steps = ['put k'] }]\n";
+    let print = |text: &str| {
+        let file = tempfile::NamedTempFile::with_suffix(".toml").unwrap();
+        std::fs::write(&file, text).unwrap();
+        finish(command("check --print").arg(file.path()))
+    };
+    let (_, expected, warnings) = print(plain);
+    assert_eq!(warnings, "");
+    for (key, choice) in [
+        ("fetched-keys", "all"),
+        ("ended-cleanup", "repeated"),
+        ("new-disk-counter", "next"),
+        ("small-batches", "count"),
+        ("refill-at-restart", "kept"),
+    ] {
+        let (code, printed, warnings) = print(&format!("{plain}policy.{key} = '{choice}'\n"));
+        assert_eq!((code, &printed), (Some(0), &expected), "{warnings}");
+        assert!(warnings.contains(&format!("`{key}` in [policy] no longer has an effect")));
+        assert_eq!(print(&format!("{plain}policy.{key} = 'other'\n")).0, Some(64));
+    }
+}

@@ -175,10 +175,8 @@ fn the_choices_of_a_policy() {
     for (key, choices) in Policy::DECISIONS {
         let entry = source.split("\n\n").find(|entry| entry.contains(&format!(" \"{key}\": ")));
         let comment = comment(entry.expect(key), "// ");
-        // Leave out a decision whose only alternative is the behaviour of earlier releases. That
-        // alternative is not a known bug from the museum. It exists only so that old traces and
-        // journals can be replayed.
-        if comment.contains(" Earlier releases:") && choices.len() == 2 {
+        // A canary of a test is not a known bug of the museum, so the manual omits it.
+        if comment.contains(" Canary:") {
             continue;
         }
         let parts = Vec::from_iter(comment.split(" Museum bug"));

@@ -5,6 +5,7 @@
 
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::Scenario;
+use dynamo_models::trace::json::CORE_VERSION;
 use dynamo_models::trace::{Trace, TraceFile, replay_on_core};
 use dynamo_protocol::ids::NodeId;
 use dynamo_testbed::replay::stage::follow;
@@ -111,6 +112,7 @@ fn planted_mistakes_are_found_at_their_step() {
 fn a_changed_trace_is_refused_with_its_step() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/traces/two-disks-lost.json");
     let mut file = TraceFile::from_json(&std::fs::read_to_string(path).unwrap()).unwrap();
+    file.core_version = CORE_VERSION.into();
     let digest = file.steps[1].digests.values_mut().next().unwrap();
     *digest = "00".repeat(32);
     let changed = Path::new(env!("CARGO_TARGET_TMPDIR")).join("changed.json");
@@ -130,6 +132,42 @@ fn a_changed_trace_is_refused_with_its_step() {
     assert_eq!(output.status.code(), Some(64));
     let said = String::from_utf8(output.stderr).unwrap();
     assert!(said.contains("has a trace of format 1"), "{said}");
+}
+
+/// Today's core heals the split that this trace of the first releases shows.
+#[test]
+fn a_trace_of_another_version_shows_its_steps_and_is_inconclusive() {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/testbed/trace-of-0.1.0.json");
+    let file = TraceFile::from_json(&std::fs::read_to_string(&path).unwrap()).unwrap();
+    for verb in ["replay", "replay --json", "trace", "trace --from 1", "explore --port 0"] {
+        let output = Command::new(BINARY).args(verb.split(' ')).arg(&path).output().unwrap();
+        assert_eq!(output.status.code(), Some(2), "{verb}: {output:?}");
+        let printed = String::from_utf8(output.stdout).unwrap();
+        for (number, step) in (1..).zip(&file.steps) {
+            assert!(printed.contains(&format!("{number}  {}", step.text)), "{verb}: {printed}");
+        }
+        let said = printed + &String::from_utf8(output.stderr).unwrap();
+        assert!(said.contains("another version (0.1.0)"), "{verb}: {said}");
+    }
+}
+
+#[test]
+fn a_trace_that_differs_outweighs_one_of_another_version() {
+    let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
+    let text = std::fs::read_to_string(tests.join("traces/two-disks-lost.json")).unwrap();
+    let mut file = TraceFile::from_json(&text).unwrap();
+    file.core_version = CORE_VERSION.into();
+    file.steps.swap(0, 1);
+    let changed = tempfile::NamedTempFile::with_suffix(".json").unwrap();
+    std::fs::write(&changed, file.to_json()).unwrap();
+    let mut replay = Command::new(BINARY);
+    replay.args(["replay", "--on", "model"]).arg(tests.join("testbed/trace-of-0.1.0.json"));
+    let output = replay.arg(changed.path()).output().unwrap();
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
+    // The summary counts 0 traces as equal, 1 as differing, 0 as unsupported, and 1 as of another
+    // version.
+    let said = String::from_utf8(output.stdout).unwrap();
+    assert!(said.replace(' ', "").contains("┆0┆1┆0┆1┆"), "{said}");
 }
 
 #[test]

@@ -41,23 +41,10 @@ fn each_wrong_decision_is_shown() {
     let exhibits = museum().worlds;
     let chosen = exhibits.iter().flat_map(|exhibit| exhibit.broken.cluster.policy.unsafe_choices());
     let chosen: BTreeSet<(&str, &str)> = chosen.collect();
-    // The decisions listed here need no exhibit. They exist only so that traces and journals of
-    // earlier releases still replay. Those that are real bugs are tested as planted bugs in
-    // `mistakes/`.
+    // The decisions listed here need no exhibit, because they are canaries of other tests.
     for (decision, choices) in Policy::DECISIONS.iter().filter(|it| {
-        ![
-            "fetched-keys",
-            "ended-cleanup",
-            "new-disk-counter",
-            "new-keys",
-            "forgotten-counter",
-            "moving-fallback",
-            "restored-counters",
-            "first-fallback",
-            "small-batches",
-            "refill-at-restart",
-        ]
-        .contains(&it.0)
+        !["new-keys", "forgotten-counter", "moving-fallback", "restored-counters", "first-fallback"]
+            .contains(&it.0)
     }) {
         for choice in &choices[1..] {
             assert!(chosen.contains(&(*decision, *choice)), "no exhibit has {decision} {choice}");

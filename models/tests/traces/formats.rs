@@ -22,7 +22,10 @@ fn a_short_counterexample_in_every_text_format() {
     golden("stale.txt", &text(&trace));
     golden("stale.mmd", &mermaid(&trace));
     golden("stale.shiviz", &shiviz(&trace));
-    golden("stale.json", &TraceFile::of(&trace).to_json());
+    golden(
+        "stale.json",
+        &TraceFile { core_version: "any".into(), ..TraceFile::of(&trace) }.to_json(),
+    );
 }
 
 #[test]

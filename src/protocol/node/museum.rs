@@ -7,7 +7,7 @@ use crate::config::Quorum;
 use crate::ids::{Key, NodeId};
 use crate::membership::Membership;
 use crate::message::{AnyLayout, Request};
-use crate::policy::{Flaw, Policy, Wrong};
+use crate::policy::{Policy, Wrong};
 use crate::quorum::{Tally, Target};
 use crate::ring::{Layout, PreferenceList};
 use crate::store::{Durability, Record, RecordKey};
@@ -31,13 +31,13 @@ pub(super) fn hand_over_request(base: &mut Base, request: &Request) {
     }
 }
 
-/// Re-creates how earlier releases chose fallbacks: simply the next healthy nodes of `list`.
+/// Re-creates a wrong choice of fallbacks: simply the next healthy nodes of `list`.
 /// Returns `None` if that bug is not enabled, and the caller then applies the current rule.
 pub(super) fn fallbacks_in_ring_order(
     base: &Base,
     list: PreferenceList<'_>,
 ) -> Option<Vec<Target>> {
-    if !base.policy().has_flaw(Flaw::FallbackInRingOrder) {
+    if !base.policy().has(Wrong::FallbackInRingOrder) {
         return None;
     }
     let mut pairs = list.stand_ins(|node| !base.suspects.contains(&node));

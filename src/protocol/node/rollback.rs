@@ -45,7 +45,7 @@ use crate::door::{Delay, Effect, Effects, Ignored, Input, Note, Start, Timer};
 use crate::ids::{ClientId, NodeId};
 use crate::membership::View;
 use crate::message::{AnyLayout, Message};
-use crate::policy::Flaw;
+use crate::policy::Wrong;
 use crate::ring::Ring;
 use crate::store::{Durability, Record, RecordKey, records_from};
 use crate::versions::Incarnation;
@@ -184,7 +184,7 @@ impl Node {
         check.silent.remove(&from);
         let sent = number(&self.base, &RecordKey::MarkFor(from));
         let is_forgotten =
-            known == 0 && sent > 0 && !self.base.policy().has_flaw(Flaw::ForgottenCounterVouches);
+            known == 0 && sent > 0 && !self.base.policy().has(Wrong::ForgottenCounterVouches);
         if known > sent {
             self.begin_again();
         } else if is_forgotten && check.trust == Trust::Waits {
@@ -377,10 +377,9 @@ fn expect_any(base: &mut Base, peers: &BTreeSet<NodeId>) {
 /// than the last one, and higher than `known`, the value that `peer` has reported.
 fn raise_counter(base: &mut Base, peer: NodeId, known: Option<u64>) {
     let name = RecordKey::MarkFor(peer);
-    let leap = if base.policy().has_flaw(Flaw::NewDiskAddsOne) { 1 } else { UNHEARD_RAISES };
     let mark = match (number(base, &name), known) {
         (ANY, None) => return,
-        (last, Some(known)) if last == ANY || known > last => known.saturating_add(leap),
+        (last, Some(known)) if last == ANY || known > last => known.saturating_add(UNHEARD_RAISES),
         (last, _) => last.saturating_add(1),
     };
     base.store.put(name, Record::Mark(mark), Durability::Durable);
@@ -392,7 +391,7 @@ fn raise_counter(base: &mut Base, peer: NodeId, known: Option<u64>) {
 /// would pass its check. The records are not deleted, because they show that these neighbours run a
 /// release with rollback counters.
 pub(super) fn forget_neighbours(base: &mut Base) {
-    if base.policy().has_flaw(Flaw::RestoredCountersVouch) {
+    if base.policy().has(Wrong::RestoredCountersVouch) {
         return;
     }
     let names = records_from(&base.store, RecordKey::MarkOf(NodeId(0))).map(|(name, _)| name);
@@ -404,7 +403,7 @@ pub(super) fn forget_neighbours(base: &mut Base) {
 /// Sends this node's rollback counter to `peer` again, because `peer` may have lost the stored
 /// counter together with its disk.
 pub(super) fn remind(base: &mut Base, peer: NodeId) {
-    if base.policy().has_flaw(Flaw::ForgottenCounterVouches) {
+    if base.policy().has(Wrong::ForgottenCounterVouches) {
         return;
     }
     let mark = number(base, &RecordKey::MarkFor(peer));

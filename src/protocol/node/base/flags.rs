@@ -6,7 +6,6 @@
 
 use super::Base;
 use crate::ids::NodeId;
-use crate::policy::Flaw;
 use crate::store::{Durability, Record, RecordKey, Store};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,13 +49,12 @@ impl Base {
     /// Whether this node has finished the cleanup of old copies after the last layout change
     /// (`change/leftovers.rs`).
     pub(crate) fn is_clean(&self) -> bool {
-        !self.policy().has_flaw(Flaw::CleanupRepeated)
-            && self.store.get(&CLEANED) == Some(Record::Mark(self.rings.view.version))
+        self.store.get(&CLEANED) == Some(Record::Mark(self.rings.view.version))
     }
 
     pub(crate) fn set_clean(&mut self, is_clean: bool) {
         let record = is_clean.then_some(Record::Mark(self.rings.view.version));
-        if self.policy().has_flaw(Flaw::CleanupRepeated) || self.store.get(&CLEANED) == record {
+        if self.store.get(&CLEANED) == record {
             return;
         }
         match record {

@@ -27,7 +27,7 @@ use crate::door::{Delay, Effect, Effects, Ignored, Note, Timer};
 use crate::ids::{Key, NodeId, RequestId};
 use crate::membership::{Membership, Phase};
 use crate::message::{Answer, Message};
-use crate::policy::{Flaw, Policy};
+use crate::policy::{Policy, Wrong};
 use crate::store::{Durability, Indexes, Record, RecordKey, Store};
 use crate::versions::Incarnation;
 use alloc::collections::BTreeSet;
@@ -125,16 +125,13 @@ impl Base {
     }
 
     pub(crate) fn fills_by_bytes(&self) -> bool {
-        self.config.has_small_batches()
-            && self.id.0 % 2 == 1
-            && !self.policy().has_flaw(Flaw::SmallBatchesByCount)
+        self.config.has_small_batches() && self.id.0 % 2 == 1
     }
 
     /// Whether the node resolves a split cluster, in which two different layouts have the same
-    /// version. This is true unless museum bug E20 is enabled, for example to replay a trace of an
-    /// earlier release.
+    /// version. This is true unless museum bug E20 is enabled.
     pub(crate) fn heals_splits(&self) -> bool {
-        !self.policy().has_flaw(Flaw::RivalLayoutsStay)
+        !self.policy().has(Wrong::RivalLayoutsStay)
     }
 
     /// Whether this node owns `key` in the current layout or, during a change, in the next one.
@@ -153,7 +150,7 @@ impl Base {
         self.rings.view.phase == Phase::Reading
             && self.rings.down.contains(&node)
             && !self.rings.target().contains(node)
-            && !self.policy().has_flaw(Flaw::RequestsAbandoned)
+            && !self.policy().has(Wrong::RequestsAbandoned)
     }
 
     /// The cluster's layouts as this node knows them; `None` if the cluster was configured without
@@ -234,7 +231,7 @@ impl<S: ?Sized> Base<S> {
     /// the old layout would count for its role in the new layout.
     pub(crate) fn finish(&mut self) -> Effects {
         let mut effects = core::mem::take(&mut self.effects);
-        let relabels_all = self.config.policy().has_flaw(Flaw::EarlierAnswerCounts);
+        let relabels_all = self.config.policy().has(Wrong::EarlierAnswerCounts);
         for effect in &mut effects.0 {
             if let Effect::Send { view, message, .. } = effect
                 && (relabels_all || !(message.is_bound() || message.is_answer()))

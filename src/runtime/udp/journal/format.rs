@@ -60,15 +60,12 @@ pub(crate) const NAME: u8 = 7;
 /// The design decisions (switches of the protocol) that are missing from the journal headers of
 /// older versions. Each pair has the decision's name and the choice that those versions
 /// implemented.
-const LATER_DECISIONS: [(&str, &str); 8] = [
-    ("ended-cleanup", "repeated"),
-    ("new-disk-counter", "next"),
+const LATER_DECISIONS: [(&str, &str); 5] = [
     ("new-keys", "chased"),
     ("forgotten-counter", "vouches"),
     ("moving-fallback", "dropped"),
     ("restored-counters", "kept"),
     ("first-fallback", "next-on-ring"),
-    ("refill-at-restart", "kept"),
 ];
 
 /// Identifies the node that wrote a journal, and holds its configuration.

@@ -4,11 +4,11 @@ use super::check::commands::quoted;
 use super::{heed_interruptions, is_interrupted, judged, say, scenarios, tell};
 use crate::table;
 use anyhow::{Context as _, bail};
-use dynamo_models::cluster_model::internal::{old_rules, shown_step};
+use dynamo_models::cluster_model::internal::shown_step;
 use dynamo_models::cluster_model::{Action, ClusterModel};
 use dynamo_models::scenario::{Batches, Scenario};
 use dynamo_models::trace::json::FORMAT;
-use dynamo_models::trace::{Trace, TraceFile, replay_on_core};
+use dynamo_models::trace::{Mismatch, Trace, TraceFile, replay_on_core};
 use dynamo_protocol::ids::NodeId;
 use dynamo_testbed::replay::{Venue, replay};
 use indicatif::{ProgressBar, ProgressStyle};
@@ -27,7 +27,8 @@ use std::time::{Duration, Instant};
 /// the nodes are processes with real sockets and disks; a crash is `kill -9`.
 #[derive(clap::Args)]
 #[command(after_help = "\
-Exit codes: 0 everything is equal, 1 a step differs or is unsupported, 2 Ctrl-C came first, 64 bad usage or input.
+Exit codes: 0 everything is equal, 1 a step differs or is unsupported, 2 Ctrl-C came first, or today's core \
+differs from the version that saved the trace, 64 bad usage or input.
 
 Examples:
   dynamo replay hint.json --on udp --step        # from dynamo trace ... --save hint.json
@@ -64,7 +65,6 @@ struct Replayed {
     /// The command that repeats a random run.
     command: Option<String>,
     steps: usize,
-    old_rules: Vec<String>,
     /// For each place of replay (model, simulator or real nodes): how long the replay took, or why
     /// it stopped.
     results: Vec<(Venue, Result<Duration, ReplayFailure>)>,
@@ -76,6 +76,17 @@ struct ReplayFailure {
     /// `Some` if the failed step is one that the simulator or real nodes are known not to support,
     /// with the reason. The difference from the model then does not indicate a bug in a node.
     unsupported: Option<String>,
+}
+
+impl ReplayFailure {
+    /// Returns the steps that the file stores, if the replay has failed only because another version
+    /// wrote the file.
+    fn steps_of_other_version(&self) -> Option<&str> {
+        match self.error.downcast_ref() {
+            Some(Mismatch::OtherVersion { stored_steps, .. }) => Some(stored_steps),
+            _ => None,
+        }
+    }
 }
 
 /// Explains a failed replay, if `venue` is known not to support the failed step. `matched` is the
@@ -136,7 +147,8 @@ pub(crate) fn run(args: ReplayArgs) -> anyhow::Result<ExitCode> {
     if count > 1 && !args.json {
         say(summary(&all, &venues))?;
     }
-    Ok(judged(!all.iter().all(Replayed::is_equal), all.len() == count))
+    let is_wrong = all.iter().any(|one| !one.is_equal() && one.steps_of_other_version().is_none());
+    Ok(judged(is_wrong, all.len() == count && all.iter().all(Replayed::is_equal)))
 }
 
 /// A run to replay: the command that repeats it (for random runs only), and a function that creates
@@ -234,36 +246,38 @@ impl Replayed {
                 ReplayFailure { error, unsupported: unsupported(trace, venue, matched) }
             })
         };
-        let trace = replay_on_core(&file);
-        let old_rules = trace.as_ref().map_or(Vec::new(), |it| old_rules(it).into());
-        let results = match trace {
+        let results = match replay_on_core(&file) {
             Ok(trace) => venues.iter().map(|&venue| (venue, at(&trace, venue))).collect(),
             Err(error) => {
                 vec![(Venue::Model, Err(ReplayFailure { error: error.into(), unsupported: None }))]
             }
         };
         let (title, property) = (file.scenario.title, file.property);
-        Replayed { title, property, command, steps: file.steps.len(), old_rules, results }
+        Replayed { title, property, command, steps: file.steps.len(), results }
     }
 
     fn is_equal(&self) -> bool {
         self.results.iter().all(|(_, result)| result.is_ok())
     }
 
+    fn steps_of_other_version(&self) -> Option<&str> {
+        self.results.iter().find_map(|(_, result)| result.as_ref().err()?.steps_of_other_version())
+    }
+
     fn text(&self) -> String {
         let breaks = self.property.as_ref().map(|property| format!(" (breaks {property})"));
         let mut text =
             format!("{}{}: {} steps\n", self.title, breaks.unwrap_or_default(), self.steps);
-        if !self.old_rules.is_empty() {
-            let rules = self.old_rules.join(", ");
-            text += &format!(
-                "  Today's nodes differ. This run has the rules of its version: {rules}\n"
-            );
+        if let Some(steps) = self.steps_of_other_version() {
+            text += steps;
         }
         for (venue, result) in &self.results {
             let result = match result {
                 Ok(_) => "after every step, every node is as in the model".into(),
                 Err(ReplayFailure { unsupported: Some(why), .. }) => format!("unsupported: {why}"),
+                Err(failure) if failure.steps_of_other_version().is_some() => {
+                    format!("inconclusive: {}", failure.error)
+                }
                 Err(ReplayFailure { error, .. }) => format!("differs: {error:#}"),
             };
             text += &format!("  {:5}  {result}\n", venue.name());
@@ -292,7 +306,8 @@ impl Replayed {
             "title": self.title,
             "property": self.property,
             "steps": self.steps,
-            "old-rules": self.old_rules,
+            "old-rules": [],
+            "stored-steps": self.steps_of_other_version().map(|steps| Vec::from_iter(steps.lines())),
             "command": self.command,
             "results": results,
         });
@@ -321,23 +336,26 @@ fn summary(all: &[Replayed], venues: &[Venue]) -> String {
         "equal",
         "differ",
         "unsupported",
+        "of another version",
         "median ms a trace",
     ]);
     for venue in venues {
         let here = |one: &Replayed| one.results.iter().any(|(at, _)| at == venue);
         let steps: usize = all.iter().filter(|one| here(one)).map(|one| one.steps).sum();
         let results = all.iter().flat_map(|one| &one.results).filter(|(at, _)| at == venue);
-        let (mut took, mut differ, mut unsupported) = (Vec::new(), 0, 0);
+        let (mut took, mut differ, mut unsupported, mut other) = (Vec::new(), 0, 0, 0);
         for (_, result) in results {
             match result {
                 Ok(duration) => took.push(duration),
+                Err(failure) if failure.steps_of_other_version().is_some() => other += 1,
                 Err(ReplayFailure { unsupported: None, .. }) => differ += 1,
                 Err(_) => unsupported += 1,
             }
         }
         took.sort();
         let median = took.get(took.len() / 2).map_or(0.0, |took| took.as_secs_f64() * 1000.0);
-        let counts = [took.len() + differ + unsupported, steps, took.len(), differ, unsupported];
+        let traces = took.len() + differ + unsupported + other;
+        let counts = [traces, steps, took.len(), differ, unsupported, other];
         let counts = counts.map(|count| count.to_string());
         let median = format!("{median:.1}");
         table.add_row([venue.name().into()].into_iter().chain(counts).chain([median]));

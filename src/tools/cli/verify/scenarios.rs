@@ -67,10 +67,14 @@ pub(super) fn list(only: Option<&Path>) -> anyhow::Result<String> {
 
 pub(super) fn load(file: &Path) -> anyhow::Result<Scenario> {
     let known = dynamo_web::suite().find(|(path, _)| !file.exists() && in_folder(path) == file);
-    Ok(match known {
-        Some((_, text)) => Scenario::parse(text, &file.display().to_string())?,
-        None => Scenario::load(file)?,
-    })
+    if let Some((_, text)) = known {
+        return Ok(Scenario::parse(text, &file.display().to_string())?);
+    }
+    let (scenario, warnings) = Scenario::load_with_warnings(file)?;
+    for warning in warnings {
+        crate::tell(format_args!("warning: {warning}"));
+    }
+    Ok(scenario)
 }
 
 fn in_folder(path: &Path) -> PathBuf {

@@ -16,7 +16,7 @@ use dynamo_models::cluster_model::ModelError;
 use dynamo_models::scenario::internal::remarks;
 use dynamo_models::scenario::{ClientOutcome, Fault, Mechanism, Property, Scenario};
 use dynamo_models::search::Progress;
-use dynamo_models::trace::{self, Found, TraceFile, replay_on_core};
+use dynamo_models::trace::{self, Found, Mismatch, TraceFile, replay_on_core};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -33,7 +33,8 @@ use std::time::Duration;
 #[derive(Args)]
 #[command(after_help = "\
 Exit codes: 0 a run was printed, 1 there is none within the scenario's bounds (the property holds, or no run \
-reaches the mechanisms), 2 inconclusive (a limit or Ctrl-C came first), 64 bad usage or input.
+reaches the mechanisms), 2 inconclusive (a limit or Ctrl-C came first, or today's core differs from \
+the version that saved the trace), 64 bad usage or input.
 
 Examples:
   dynamo trace --n 3 --r 1 --w 1 --format svg --output stale.svg
@@ -297,6 +298,18 @@ impl TraceArgs {
         }
         Ok(ExitCode::SUCCESS)
     }
+}
+
+/// Ends a verb that has opened a trace file. If today's core does not follow that trace because
+/// another version wrote it, prints the stored steps and returns exit code 2.
+pub(super) fn or_stored_steps(result: anyhow::Result<ExitCode>) -> anyhow::Result<ExitCode> {
+    let mismatch = result.as_ref().err().and_then(|error| error.downcast_ref::<Mismatch>());
+    let Some(mismatch @ Mismatch::OtherVersion { stored_steps, .. }) = mismatch else {
+        return result;
+    };
+    say(stored_steps)?;
+    crate::tell(format_args!("These are only the stored steps: {mismatch}."));
+    Ok(INCONCLUSIVE.into())
 }
 
 pub(super) fn read(path: &Path) -> anyhow::Result<TraceFile> {

@@ -149,7 +149,13 @@ pub(crate) fn open(query: &Query) -> Result<Markup, Refusal> {
             "This is not a trace file, or it is damaged: {error}. `dynamo trace NAME --save FILE` writes one."
         ))
     })?;
-    let run = replay_on_core(&file).map_err(|mismatch| Refusal::new(difference(&mismatch)))?;
+    let run = match replay_on_core(&file) {
+        Ok(run) => run,
+        Err(ref mismatch @ Mismatch::OtherVersion { ref stored_steps, .. }) => {
+            return Ok(html! { p.refusal { (difference(mismatch)) } pre { (stored_steps) } });
+        }
+        Err(mismatch) => return Err(Refusal::new(difference(&mismatch))),
+    };
     let world = World::of_text(run.model.scenario().clone(), run.property);
     let world = world.reaching(run.reaches().iter().map(|&(mechanism, _)| mechanism).collect());
     Ok(html! { div data-go=(world.link_to(&run, &places(&run))) {} })
@@ -159,8 +165,7 @@ pub(crate) fn open(query: &Query) -> Result<Markup, Refusal> {
 fn difference(mismatch: &Mismatch) -> String {
     match mismatch {
         Mismatch::Digest { step, node, .. } => format!(
-            "After step {step}, {node} is in another state than this trace says: the file was changed, or another \
-             version of the protocol wrote it."
+            "After step {step}, {node} is in another state than this trace says: the file was changed."
         ),
         other => format!("This trace cannot be replayed: {other}."),
     }
