@@ -36,13 +36,17 @@ pub(crate) fn puts(cluster: &Cluster, node: usize, key: usize) -> bool {
     cluster.client(node).put(&Key::from(&*key.to_string()), "v".into(), None).is_ok()
 }
 
-/// Starts the founder n0 with `flags` while all other nodes are down. It believes that it is still
-/// the only member, and acknowledges puts alone. Asserts that the cluster has all these puts after
-/// the other nodes have returned.
+/// Starts the founder n0 with `flags` while all other nodes are down. If it refuses requests, the
+/// operator wrongly confirms its layout. It then believes that it is still the only member, and
+/// acknowledges puts alone. Asserts that the cluster has all these puts after the other nodes have
+/// returned.
 fn assert_puts_survive(mut cluster: Cluster, flags: &[&str]) {
     JOINERS.for_each(|node| cluster.kill(node));
     cluster.spawn(0, flags);
     assert!(cluster.came_up(0), "{}", cluster.log(0));
+    if cluster.status(0).is_unconfirmed() {
+        cluster.obeyed(0, &["up", "n0"]);
+    }
     KEYS.for_each(|key| wait_until("a put", || puts(&cluster, 0, key)));
     assert_eq!(cluster.members(0).membership.version(), 0);
     JOINERS.for_each(|node| cluster.spawn(node, &[]));
@@ -94,15 +98,33 @@ fn puts_survive_a_wiped_founder_that_had_left() {
 }
 
 #[test]
-fn empty_founders_serve_once_all_of_them_run() {
+fn empty_founders_refuse_until_the_operator_founds_the_cluster() {
     let mut cluster = Cluster::start(3, 3, 2, 2);
     (0..3).for_each(|node| wipe(&mut cluster, node));
     (0..2).for_each(|node| cluster.restart(node));
     wait_until("advice", || cluster.log(0).contains("confirms its layout; start n2"));
     assert!(!puts(&cluster, 0, 0) && cluster.status(0).is_unconfirmed());
     cluster.restart(2);
+    for node in 0..3 {
+        wait_until("advice", || cluster.log(node).contains("if the cluster is new, run"));
+        assert!(!puts(&cluster, node, node) && cluster.status(node).is_unconfirmed());
+    }
+    cluster.obeyed(0, &["up", "n0"]);
     (0..3).for_each(|node| wait_until("a put", || puts(&cluster, node, node)));
-    assert!((0..3).any(|node| cluster.log(node).contains("that no member has confirmed")));
+}
+
+#[test]
+fn a_wiped_founder_that_starts_first_waits_for_the_members() {
+    let mut cluster = grown();
+    wait_until("a put", || puts(&cluster, 1, 0));
+    cluster.succeeds("status --wait 60");
+    JOINERS.for_each(|node| cluster.kill(node));
+    wipe(&mut cluster, 0);
+    cluster.restart(0);
+    wait_until("advice", || cluster.log(0).contains("if the cluster is new, run"));
+    assert!(!puts(&cluster, 0, 1) && cluster.client(0).get(&"0".into()).is_err());
+    JOINERS.for_each(|node| cluster.spawn(node, &[]));
+    wait_until("a get", || matches!(cluster.client(0).get(&"0".into()), Ok(Read::Found { .. })));
 }
 
 #[test]

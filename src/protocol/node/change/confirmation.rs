@@ -7,8 +7,8 @@
 //! other. A node of any release answers `News` with `Gossip` if it has the same membership, and
 //! with its own `News` if it has a newer one.
 //!
-//! If all members are unconfirmed, an operator or the server must guess that a layout is current:
-//! `Command::Up` with the node's own id confirms its layout. A guess can be wrong, and so can a
+//! If all members are unconfirmed, an operator must guess that a layout is current, or the server of
+//! a node that has data. `Command::Up` with the node's own id confirms its layout. A guess can be wrong, and so can a
 //! confirmation from a member that is itself outdated. The node then serves with an old layout, and
 //! `leftovers.rs` later hands its puts to the real owners.
 //!

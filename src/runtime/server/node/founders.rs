@@ -1,24 +1,30 @@
-//! Distinguishes two cases that look alike to a node with an empty disk: the first start of a
-//! cluster without `--bootstrap`, and the loss of all founders' disks in an existing cluster. A
-//! *founder* is a member of the cluster's first layout.
+//! Decides what a node does if no member can confirm its layout.
 //!
-//! In both cases, all members of the node's layout are *unconfirmed*: they refuse requests, because
-//! their layout may be outdated (`change/confirmation.rs` in the core). To make the cases differ, a
-//! cluster whose layout has changed sends gossip to its founders in every round, even to founders
-//! that have left. If no such message comes for [`QUIET_ROUNDS`] rounds, the unconfirmed nodes
-//! assume that their layout is the present one.
+//! After a disk loss or a restore, a node is *unconfirmed*: it refuses requests, because its layout
+//! may be outdated (`change/confirmation.rs` in the core). If all members of that layout are
+//! unconfirmed, the next step depends on the node's data.
 //!
-//! They assume this only if all founders are unconfirmed. So while one founder is known to have the
-//! present layout, the extra gossip skips the founders that are members and answer.
+//! **A node without data keeps refusing.** It gets the same inputs in a new cluster as beside a
+//! cluster that it cannot reach, or before its volume is mounted. If it served, gets would miss
+//! every key. So only an operator founds a cluster, with `--bootstrap` or `dynamo admin up`.
+//!
+//! A node with data may belong to a cluster that was restored as a whole. It waits [`QUIET_ROUNDS`]
+//! rounds for a message with a later layout, and then assumes that its layout is the present one.
+//! Its backup may be from the first layout, whose members are the *founders*. So a cluster whose
+//! layout has changed sends gossip to its founders in every round, even to founders that have left.
+//! While one founder is known to have the present layout, that extra gossip skips the founders that
+//! are members and answer.
 
 use super::Server;
 use dynamo_protocol::door::Input;
-use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::membership::{Command, LayoutHash, View};
 use dynamo_protocol::message::{AnyLayout, Message};
+use dynamo_protocol::store::RecordKey;
 use dynamo_transport::codec::Frame;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
+use std::ops::Bound::Included;
 use std::time::Duration;
 
 /// The number of gossip rounds that an unconfirmed node waits for news of a later layout, before it
@@ -42,6 +48,8 @@ pub(super) struct Founders {
     /// Whether, in this round, a founder has sent a message that shows the same layouts (view) as
     /// this node has.
     has_heard_founder: bool,
+    /// Whether this node has logged that it has no data, and that no member can confirm its layout.
+    has_warned: bool,
 }
 
 impl Founders {
@@ -53,6 +61,7 @@ impl Founders {
             unconfirmed: BTreeMap::new(),
             confirmed: BTreeSet::new(),
             has_heard_founder: false,
+            has_warned: false,
         }
     }
 }
@@ -102,27 +111,45 @@ impl Server {
         self.founders.round_ends = self.now.at + self.founders.round;
         match self.node.is_unconfirmed() {
             _ if self.node.is_verifying() => {}
-            true => self.guess_if_quiet(),
+            true => self.wait_for_confirmation(),
             false => self.call_founders(),
         }
         self.founders.has_heard_founder = false;
     }
 
-    fn guess_if_quiet(&mut self) {
+    /// Whether this node stores any object, be it only a tombstone.
+    fn has_objects(&self) -> bool {
+        let first = self.node.store().skim(Included(&RecordKey::Object(Key(Vec::new()))));
+        matches!(first, Some((RecordKey::Object(_), _)))
+    }
+
+    /// Ends a round in which this node is unconfirmed. After [`QUIET_ROUNDS`] rounds, the node either
+    /// assumes its layout, or tells the operator what it waits for.
+    fn wait_for_confirmation(&mut self) {
+        let has_objects = self.has_objects();
         let Some(known) = self.node.membership() else { return };
-        let (me, Founders { quiet_rounds, unconfirmed, confirmed, .. }) =
+        let (me, Founders { quiet_rounds, unconfirmed, confirmed, has_warned, .. }) =
             (&self.me, &mut self.founders);
         *quiet_rounds = quiet_rounds.saturating_add(1);
         let has_asked = |id| id == me.id || unconfirmed.get(&id) == Some(&known.digest());
         let silent = known.members().filter(|member| !has_asked(member.id));
         match silent.min_by_key(|member| confirmed.contains(&member.id)) {
-            None if *quiet_rounds >= QUIET_ROUNDS && known.current().has(me.id) => {
+            None if has_objects && *quiet_rounds >= QUIET_ROUNDS && known.current().has(me.id) => {
                 tracing::warn!(
                     "{} serves on a layout that no member has confirmed: all its members have empty or restored \
                      disks, and no other node has called (if the cluster has other members, check the network)",
                     me.name
                 );
                 self.step(Input::Operator(Command::confirm(self.me.id)));
+            }
+            None if !has_objects && *quiet_rounds >= QUIET_ROUNDS && !*has_warned => {
+                *has_warned = true;
+                tracing::warn!(
+                    "{} refuses requests, because it has no data and no member can confirm its layout; check `data` \
+                     and the network, or, if the cluster is new, run `dynamo admin up {0} --node {}`",
+                    me.name,
+                    me.address
+                );
             }
             Some(silent) if *quiet_rounds == QUIET_ROUNDS => tracing::warn!(
                 "{} refuses requests until a member confirms its layout; start {}, or, if the layout has not \

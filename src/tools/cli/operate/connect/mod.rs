@@ -209,8 +209,8 @@ impl ConnectArgs {
         let its = status.members?;
         let others = its.membership.members().filter(|it| it.id != its.me.id);
         let advice = match Vec::from_iter(others.map(|it| it.name.as_str())).join(" ") {
-            names if names.is_empty() => "wait a few seconds".into(),
-            names => format!("start the other members ({names})"),
+            names if names.is_empty() => "check its `data` folder".into(),
+            names => format!("start the other members ({names}) on their data"),
         };
         Some(format!(
             "{name} has an empty or restored disk, and waits until a member confirms its layout; \

@@ -69,7 +69,7 @@ pub(crate) fn scenario(seed: u64) -> Scenario {
         let fault = draft.word("crashes partitions disk-losses");
         draft.allow(fault);
     }
-    // If all disks are lost, the nodes guess their layout, which the model leaves to an operator.
+    // If all disks are lost, the nodes wait for an operator, and these runs have none.
     draft.faults.entry("disk-losses").and_modify(|count| *count = (nodes - 1).min(*count));
     let has_dots = draft.text().contains("dotted");
     let properties =

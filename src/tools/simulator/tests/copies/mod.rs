@@ -5,6 +5,7 @@
 //! first seed.
 
 mod clients;
+mod late_mounts;
 mod moves;
 mod neighbours;
 mod network;

@@ -110,7 +110,12 @@ impl Network {
         matches!(answer, Some(Frame::Obeyed { result: Ok(()), .. }))
     }
 
-    fn request(&mut self, machine: usize, key: &Key, operation: Operation) -> Option<Answer> {
+    pub(super) fn request(
+        &mut self,
+        machine: usize,
+        key: &Key,
+        operation: Operation,
+    ) -> Option<Answer> {
         let client = ClientId(self.now.clock_us);
         let id = RequestId { client, sequence: 1 };
         // Use a strict quorum for gets. With a sloppy quorum, only fallback nodes might answer, and
