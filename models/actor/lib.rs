@@ -12,7 +12,7 @@
 //! | `properties.rs` | the properties that Stateright checks |
 //! | `model.rs` | the cluster of actors as a Stateright model |
 //! | `search/` | runs Stateright's checkers, and our engine on the actors |
-//! | `plain/` | a plain `ActorModel` of nodes and clients, which tests use as an oracle |
+//! | `plain/` | a second model, with clients as actors too, whose states tests compare with the cluster model |
 
 #![warn(missing_docs)]
 

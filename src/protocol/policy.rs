@@ -6,7 +6,8 @@
 //! always false. The compiler therefore removes the buggy code from a production node.
 
 /// Declares the decisions. Each entry gives a decision's name, the name of its safe choice, and
-/// then its wrong choices.
+/// then its wrong choices. Do not reorder the entries: a scenario prints its choices in this order,
+/// and traces store a hash of that text.
 macro_rules! decisions {
     ($($decision:literal: $safe:literal $(, $Wrong:ident = $choice:literal)+;)*) => {
         /// A deliberately wrong protocol choice, which re-creates a known bug. The comments in
@@ -264,8 +265,7 @@ decisions! {
     // Museum bug G3: it overwrites the copy, even if that changed after the trees were compared.
     "exchange": "merges", ExchangeCopies = "copies";
 
-    // Further bugs of the museum. A scenario prints its choices in the order of this list, and
-    // traces store a hash of that text, so an entry must not move.
+    // Further bugs of the museum.
 
     // Correct: a node that has missed a part of a layout change hands its old copies to the
     // owners. Museum bug E14: it drops them, although the owners may not have fetched them.
@@ -325,8 +325,9 @@ decisions! {
     // level ALL can then lose to an older write.
     "stamp": "raised", StampAsGiven = "as-given";
 
-    // Canaries: tests use these wrong choices to show that they can fail. The museum has no exhibit
-    // for them.
+    // Canaries: each of these wrong choices makes some test fail, which shows that the test can
+    // fail. The museum has no exhibit for them. An audit also selects them for the journals of
+    // versions that had no such decision (`LATER_DECISIONS` in the journal's `format.rs`).
 
     // Correct: a refill uses large pages, and omits keys that are created after it began. A
     // pass that removes tombstones omits new keys too.

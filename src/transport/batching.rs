@@ -5,10 +5,10 @@
 //! way.
 //! - The pieces of a large frame are acknowledged. If a batch of pieces is lost but their
 //!   individual retransmissions arrive, the sender stops batching pieces for a while
-//!   ([`BatchPause`]).
+//!   (`BatchPause`).
 //! - Small frames are not acknowledged. But a sender that misses an answer sends a ping before it
 //!   repeats the request. So after a ping, both sides send small frames individually for a while
-//!   ([`RecentPings`]).
+//!   (`RecentPings`).
 //! - No ping follows a lost acknowledgement, so acknowledgements are always sent individually.
 
 use super::codec::Frame;

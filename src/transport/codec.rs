@@ -17,7 +17,7 @@
 //!
 //! Small frames for the same receiver can share one datagram, which [`decode_all`] reads. Shared
 //! datagrams go only to receivers that support them. A sender announces its support by setting bit
-//! 63 of its message ids ([`SHARES`]).
+//! 63 of its message ids (`SHARES`).
 //!
 //! A datagram with `count` 0 is an [`Acknowledgement`] for the frame `message id`: `index` is the
 //! first missing piece, and the bits after the header stand for the pieces after it.

@@ -2,7 +2,7 @@
 //! node omit new records, so that the scan or comparison ends even while other clients write.
 //!
 //! To stay compatible with earlier releases, an inquiry is not a new kind of `Frame`. It is encoded
-//! in a [`Scan`] that asks for zero keys with the prefix [`TAG`]. Its result is encoded in the
+//! in a [`Scan`] that asks for zero keys with the prefix `TAG`. Its result is encoded in the
 //! field `next` of a page without objects. Releases up to 3b4900b4 answer such a scan with an
 //! ordinary page, which never has a `next` without objects. So the client can see from the answer
 //! that a node does not support inquiries, and needs no timeout for that.

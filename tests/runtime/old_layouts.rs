@@ -106,7 +106,7 @@ fn empty_founders_refuse_until_the_operator_founds_the_cluster() {
     assert!(!puts(&cluster, 0, 0) && cluster.status(0).is_unconfirmed());
     cluster.restart(2);
     for node in 0..3 {
-        wait_until("advice", || cluster.log(node).contains("if the cluster is new, run"));
+        wait_until("advice", || cluster.log(node).contains("if the cluster is new"));
         assert!(!puts(&cluster, node, node) && cluster.status(node).is_unconfirmed());
     }
     cluster.obeyed(0, &["up", "n0"]);
@@ -121,7 +121,7 @@ fn a_wiped_founder_that_starts_first_waits_for_the_members() {
     JOINERS.for_each(|node| cluster.kill(node));
     wipe(&mut cluster, 0);
     cluster.restart(0);
-    wait_until("advice", || cluster.log(0).contains("if the cluster is new, run"));
+    wait_until("advice", || cluster.log(0).contains("if the cluster is new"));
     assert!(!puts(&cluster, 0, 1) && cluster.client(0).get(&"0".into()).is_err());
     JOINERS.for_each(|node| cluster.spawn(node, &[]));
     wait_until("a get", || matches!(cluster.client(0).get(&"0".into()), Ok(Read::Found { .. })));

@@ -139,8 +139,13 @@ impl<'a> Finder<'a> {
         self.search(scenario, no_properties_or_outcomes, vec![marks(mechanisms)])
     }
 
-    /// Searches for a counterexample that begins with the first `step` steps of `run`. See
-    /// [`super::find::continuation`].
+    /// Searches for a counterexample that begins with the first `step` steps of `run`, and has the
+    /// shortest continuation.
+    ///
+    /// If `property` is `None`, the search tries all of the scenario's properties that are not yet
+    /// violated. `faults` is the number of additional faults to allow. Their kinds are those in
+    /// `Fault::USUAL`, plus any that the scenario enables. If `faults` is `None`, the continuation
+    /// may have the faults that the scenario allows and that the first steps have not used.
     pub fn continuation(
         &mut self,
         (run, step): (&Trace, usize),

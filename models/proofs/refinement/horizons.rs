@@ -27,7 +27,7 @@ pub(super) struct Horizon {
 /// The horizons before and after a step, for one key.
 pub(super) type Horizons = [Vec<Horizon>; 2];
 
-/// Like [`Step::check_from`], for a node whose store keeps horizons. `is_beyond(store, peer, name)`
+/// Like `Step::check_from`, for a node whose store keeps horizons. `is_beyond(store, peer, name)`
 /// must say whether the store created the record `name` after its horizon for `peer`.
 pub fn check_with_horizons<S: Store>(
     step: &Step<'_>,

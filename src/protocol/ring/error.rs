@@ -73,7 +73,7 @@ pub enum LayoutError {
         /// The member's number of tokens.
         tokens: u64,
     },
-    /// Tokens times members exceeds [`MAX_PREFERENCE_PLACES`].
+    /// Tokens times members exceeds `MAX_PREFERENCE_PLACES`.
     #[error("{tokens} tokens for {members} members are too many; lower T or the weights")]
     RingTooLarge {
         /// The number of tokens of the whole ring.

@@ -54,7 +54,7 @@ enum Ranges {
 
 impl Ring {
     /// Computes the ring of `layout`. Let T be the number of tokens or partitions. The time is
-    /// proportional to T times the number of members, which [`MAX_PREFERENCE_PLACES`] limits. The
+    /// proportional to T times the number of members, which `MAX_PREFERENCE_PLACES` limits. The
     /// memory is proportional to T times N.
     pub fn new(layout: &Layout) -> Ring {
         let nodes = nodes_of(layout);

@@ -103,6 +103,7 @@ fn server_of(
     let mut server =
         Server::new(about, started, Xoshiro256PlusPlus::from_seed(rand::random()), now);
     server.store_id = Some(server.node().store().log().last().life.store());
+    server.is_restored = server.node().store().is_older;
     let damaged = server.node().store().damaged_records;
     if damaged > 0 {
         server.counters_mut().add("damaged-records", damaged);

@@ -71,7 +71,6 @@ fn attempt(
     // the repair discard good objects as damaged. The comparison uses `founding.toml`, so it works
     // even if the store has lost its identity record.
     let versioning = founding::changes(config).is_empty().then(|| protocol.versioning());
-    #[cfg_attr(not(feature = "museum"), expect(unused_mut))]
     let mut disk = Disk::open_for_node(&config.data, config.reserve_mib, versioning)?;
     #[cfg(feature = "museum")]
     disk.sabotage(config.faults.as_ref().and_then(|faults| faults.sabotage));
@@ -104,6 +103,8 @@ fn attempt(
         !bootstrap || (is_empty && !disk.is_older),
         "the data folder {folder} holds a node already; start without --bootstrap"
     );
+    // An empty store is a lost disk and not a backup, whatever the watermark says.
+    disk.is_older &= !is_empty;
     let start = match (is_empty, disk.is_older) {
         _ if bootstrap => Start::Bootstrap { incarnation },
         (true, _) => Start::Amnesia { incarnation, latest },
@@ -140,7 +141,7 @@ fn tell_loss(config: &NodeConfig, start: Start) {
         Start::Amnesia { .. } => tracing::warn!(
             "{name} finds no data in {folder} and takes its disk for lost: it serves once a member has confirmed its \
              layout, and its copies count for reads only when it has merged those of the other nodes (if the \
-             node is new, start it with --bootstrap; if this is the wrong folder, stop it now and correct `data`)"
+             node is new, empty the folder and start it with --bootstrap; if this is the wrong folder, stop it now and correct `data`)"
         ),
         Start::Restored { .. } => tracing::warn!(
             "the store of {name} in {folder} lacks something that the node has answered for, because it is a \

@@ -7,10 +7,10 @@
 //! other. A node of any release answers `News` with `Gossip` if it has the same membership, and
 //! with its own `News` if it has a newer one.
 //!
-//! If all members are unconfirmed, an operator must guess that a layout is current, or the server of
-//! a node that has data. `Command::Up` with the node's own id confirms its layout. A guess can be wrong, and so can a
-//! confirmation from a member that is itself outdated. The node then serves with an old layout, and
-//! `leftovers.rs` later hands its puts to the real owners.
+//! If all members are unconfirmed, somebody must guess that a layout is current: an operator, or
+//! the `Server` of a node that has data. `Command::Up` with the node's own id confirms its layout.
+//! A guess can be wrong, and so can a confirmation from a member that is itself outdated. The node
+//! then serves with an old layout, and `leftovers.rs` later hands its puts to the real owners.
 //!
 //! If the cluster has removed tombstones, an outdated member is more dangerous: it may have been
 //! removed while it was down, and still hold deleted values (museum bug B13). The node then accepts

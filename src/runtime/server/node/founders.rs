@@ -4,16 +4,19 @@
 //! may be outdated (`change/confirmation.rs` in the core). If all members of that layout are
 //! unconfirmed, the next step depends on the node's data.
 //!
-//! **A node without data keeps refusing.** It gets the same inputs in a new cluster as beside a
-//! cluster that it cannot reach, or before its volume is mounted. If it served, gets would miss
-//! every key. So only an operator founds a cluster, with `--bootstrap` or `dynamo admin up`.
+//! **A node without data keeps refusing.** It cannot tell a new cluster from one that it cannot
+//! reach, or from a volume that is not mounted yet. If it served, gets would miss every key. So only
+//! an operator founds a cluster, with `--bootstrap` or `dynamo admin up`.
 //!
-//! A node with data may belong to a cluster that was restored as a whole. It waits [`QUIET_ROUNDS`]
-//! rounds for a message with a later layout, and then assumes that its layout is the present one.
-//! Its backup may be from the first layout, whose members are the *founders*. So a cluster whose
-//! layout has changed sends gossip to its founders in every round, even to founders that have left.
-//! While one founder is known to have the present layout, that extra gossip skips the founders that
-//! are members and answer.
+//! A node that has objects, or that starts on a backup, may belong to a cluster that was restored as
+//! a whole. It waits [`QUIET_ROUNDS`] rounds for a message with a later layout, and then assumes that
+//! its layout is the present one.
+//!
+//! That assumption is wrong if the *founders*, the members of the first layout, were restored from
+//! early backups beside a cluster that has changed since. To prevent it, such a cluster sends gossip
+//! to its founders in every round, even to founders that have left. The founders assume their layout
+//! only if all of them are unconfirmed. So while one founder is known to have the present layout,
+//! the extra gossip skips the founders that are members and answer.
 
 use super::Server;
 use dynamo_protocol::door::Input;
@@ -27,9 +30,9 @@ use std::net::SocketAddr;
 use std::ops::Bound::Included;
 use std::time::Duration;
 
-/// The number of gossip rounds that an unconfirmed node waits for news of a later layout, before it
-/// may assume that its own layout is the present one. The node counts rounds instead of time, so
-/// that its own pauses do not look like silence of the other nodes.
+/// The number of gossip rounds that an unconfirmed node waits for news of a later layout. After
+/// that, a node with data may assume that its own layout is the present one. The node counts rounds
+/// instead of time, so that its own pauses do not look like silence of the other nodes.
 const QUIET_ROUNDS: u32 = 4;
 
 #[derive(Debug)]
@@ -117,16 +120,17 @@ impl Server {
         self.founders.has_heard_founder = false;
     }
 
-    /// Whether this node stores any object, be it only a tombstone.
-    fn has_objects(&self) -> bool {
+    /// Whether this node's disk comes from a cluster that has served. A disk that was empty at an
+    /// earlier start has records too, but no object.
+    fn has_data(&self) -> bool {
         let first = self.node.store().skim(Included(&RecordKey::Object(Key(Vec::new()))));
-        matches!(first, Some((RecordKey::Object(_), _)))
+        self.is_restored || matches!(first, Some((RecordKey::Object(_), _)))
     }
 
     /// Ends a round in which this node is unconfirmed. After [`QUIET_ROUNDS`] rounds, the node either
     /// assumes its layout, or tells the operator what it waits for.
     fn wait_for_confirmation(&mut self) {
-        let has_objects = self.has_objects();
+        let has_data = self.has_data();
         let Some(known) = self.node.membership() else { return };
         let (me, Founders { quiet_rounds, unconfirmed, confirmed, has_warned, .. }) =
             (&self.me, &mut self.founders);
@@ -134,7 +138,7 @@ impl Server {
         let has_asked = |id| id == me.id || unconfirmed.get(&id) == Some(&known.digest());
         let silent = known.members().filter(|member| !has_asked(member.id));
         match silent.min_by_key(|member| confirmed.contains(&member.id)) {
-            None if has_objects && *quiet_rounds >= QUIET_ROUNDS && known.current().has(me.id) => {
+            None if has_data && *quiet_rounds >= QUIET_ROUNDS && known.current().has(me.id) => {
                 tracing::warn!(
                     "{} serves on a layout that no member has confirmed: all its members have empty or restored \
                      disks, and no other node has called (if the cluster has other members, check the network)",
@@ -142,7 +146,7 @@ impl Server {
                 );
                 self.step(Input::Operator(Command::confirm(self.me.id)));
             }
-            None if !has_objects && *quiet_rounds >= QUIET_ROUNDS && !*has_warned => {
+            None if !has_data && *quiet_rounds >= QUIET_ROUNDS && !*has_warned => {
                 *has_warned = true;
                 tracing::warn!(
                     "{} refuses requests, because it has no data and no member can confirm its layout; check `data` \

@@ -151,6 +151,9 @@ pub struct Server<S: ?Sized = dyn Store> {
     pub ambient: Option<Ambient>,
     /// Whether the driver injects faults. Reported in status answers.
     pub is_faulty: bool,
+    /// Whether this process has started on a backup or on a repaired store. Such a node may assume
+    /// its layout even if it has no keys (`founders.rs`).
+    pub is_restored: bool,
     /// The random id of the node's store, reported as `STORE_ID` in status answers.
     pub store_id: Option<u64>,
     cluster_name: Option<String>,
@@ -225,6 +228,7 @@ impl<S: Store> Server<S> {
             random,
             ambient: None,
             is_faulty: false,
+            is_restored: false,
             store_id: None,
             cluster_name: None,
             examined: Examined::default(),

@@ -118,7 +118,7 @@ pub struct Link {
 pub struct Machines {
     /// The processing time of one datagram. A node processes all waiting datagrams, then commits,
     /// and then answers.
-    pub(crate) processing: Delay,
+    pub processing: Delay,
     /// How long the disk needs for a commit. After a crash during a commit, either all of its
     /// writes survive or none.
     pub commit: Delay,
@@ -126,7 +126,7 @@ pub struct Machines {
     pub clock_skew_ms: u64,
     /// The capacity of a node's send queue for large messages, in KiB. The node refuses requests
     /// while the queue is full.
-    pub(crate) queue_kib: usize,
+    pub queue_kib: usize,
     /// The longest time until a buffered write is on disk.
     pub flush_ms: u64,
     /// Whether nodes run the real write-ahead log on simulated files. A crash may then destroy
@@ -291,7 +291,7 @@ pub struct Partitions {
     pub lasts: Delay,
     /// The probability that a partition blocks messages in only one direction.
     #[serde(default)]
-    pub(crate) one_way: f64,
+    pub one_way: f64,
 }
 
 /// Nodes need more time for each input.
@@ -303,7 +303,7 @@ pub struct Slowness {
     /// How long the fault lasts.
     pub lasts: Delay,
     /// The additional time that a slow node needs for each input.
-    pub(crate) extra_ms: f64,
+    pub extra_ms: f64,
 }
 
 /// One fault at a given time. Exactly one of the optional fields must be set.
@@ -317,7 +317,8 @@ pub struct Event {
     /// This node crashes, and restarts when the fault ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub crash: Option<u32>,
-    /// This node crashes and loses its disk. It restarts when the fault ends.
+    /// This node crashes and loses its disk. It restarts when the fault ends. If all members have
+    /// lost their disks, the simulated operator founds the cluster again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub erase: Option<u32>,
     /// Messages from the listed nodes to all other nodes are lost.

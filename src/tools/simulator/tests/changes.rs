@@ -160,7 +160,10 @@ fn a_wiped_founder_that_is_cut_off_hands_its_puts_to_the_owners() {
     let wipe = Event { erase: Some(0), ..Event::at(1_000.0, 100.0) };
     let split = Event { split: Some(vec![0]), ..Event::at(1_000.0, 29_000.0) };
     simulation.setup.faults = Faults { events: vec![wipe, split], ..Faults::default() };
-    assert!((0..5).any(|seed| loses(&simulation, seed, &[DROPS])));
+    // The founder refuses requests. With `SERVES` it takes puts, as after a wrong `admin up`.
+    assert!((0..5).any(|seed| loses(&simulation, seed, &[SERVES, DROPS])));
+    assert!(!(0..5).any(|seed| loses(&simulation, seed, &[SERVES])));
+    assert!(!(0..5).any(|seed| loses(&simulation, seed, &[DROPS])));
     safe_runs(&simulation, 0..5);
 }
 

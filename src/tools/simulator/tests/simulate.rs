@@ -396,3 +396,17 @@ fn invalid_setups_are_refused() {
         assert!(error.contains(complaint), "{error}");
     }
 }
+
+#[test]
+fn the_operator_founds_the_cluster_again_only_after_the_loss_of_all_disks() {
+    let founded_again = |lost: u32| {
+        let mut text = "nodes = 2\ncluster = { n = 2, r = 1, w = 2 }\n".to_owned();
+        for node in 0..lost {
+            text += &format!("[[faults.events]]\nat-ms = 500\nfor-ms = 500\nerase = {node}\n");
+        }
+        let outcome = run(&toml::from_str(&text).unwrap(), 0).unwrap();
+        assert_eq!(violations(&outcome, Property::Converges), 0, "{outcome:?}");
+        outcome.counts.get("founded-again").copied()
+    };
+    assert_eq!([founded_again(1), founded_again(2)], [None, Some(1)]);
+}

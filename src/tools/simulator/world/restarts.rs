@@ -9,6 +9,7 @@ use crate::world::host::{Host, about};
 use dynamo_latency::stream;
 use dynamo_protocol::door::{Input, Start};
 use dynamo_protocol::ids::{ClientId, NodeId};
+use dynamo_protocol::membership::Command;
 use dynamo_protocol::node::Node;
 use dynamo_protocol::versions::Incarnation;
 use dynamo_server::Server;
@@ -79,6 +80,20 @@ impl World {
         (host.server, host.woken, host.is_busy, host.is_flushing) = (server, None, false, false);
         host.old_disks = 0;
         self.verify(node, incarnation);
+        // Nodes without data never found a cluster by themselves, so the operator has to.
+        if matches!(start, Start::Amnesia { .. }) && self.are_all_disks_lost() {
+            self.counters.count("founded-again");
+            self.order(node, [Input::Operator(Command::confirm(NodeId(node.into())))]);
+        }
+    }
+
+    /// Whether every member has lost its disk, so that none has data or can confirm a layout.
+    fn are_all_disks_lost(&self) -> bool {
+        let nodes = self.hosts.iter().map(Host::node);
+        nodes.filter(|node| self.layouts.latest.has(node.id())).all(|node| {
+            let disk = node.store();
+            (disk.is_empty() || node.is_unconfirmed()) && disk.copies().next().is_none()
+        })
     }
 
     /// Starts a new process of a node, with the data on the node's disk.
@@ -104,6 +119,7 @@ impl World {
         let effects = core.handle(Input::Start(start));
         let random = self.random_of(node, process);
         let mut server = Server::new(about, (core, effects), random, self.clock(skew));
+        server.is_restored = matches!(start, Start::Restored { .. });
         if self.setup.sealed {
             server.encrypt(secrets(&[Role::Member, Role::Client]), seed_of(id.0, process));
         }

@@ -214,7 +214,7 @@ impl ConnectArgs {
         };
         Some(format!(
             "{name} has an empty or restored disk, and waits until a member confirms its layout; \
-             {advice}, or, if no member can come back, run `dynamo admin up {name} --node {node}`",
+             {advice}, or, if the cluster is new or no member can come back, run `dynamo admin up {name} --node {node}`",
             name = its.me.name
         ))
     }

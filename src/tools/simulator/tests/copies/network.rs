@@ -210,6 +210,7 @@ impl Network {
         };
         let random = Xoshiro256PlusPlus::seed_from_u64(self.random.next_u64());
         let server = server.insert(Server::new(about, (core, effects), random, self.now));
+        server.is_restored = matches!(start, Start::Restored { .. });
         if let Some(secrets) = &self.secrets {
             let mut seed = [0; 32];
             self.random.fill_bytes(&mut seed);
