@@ -81,6 +81,7 @@ impl Server {
             self.admission.has_backlog();
             self.timers.bring_forward(Timer::Handoff(home), self.now.at + self.admission.pause);
         }
+        self.deliver_delayed();
     }
 
     pub(super) fn perform(&mut self, effects: Effects) {

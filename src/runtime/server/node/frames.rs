@@ -3,6 +3,7 @@
 
 use super::Server;
 use super::closing::FAREWELL;
+use super::ignored::Reception;
 use super::repeats::Asker;
 use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::NodeId;
@@ -91,6 +92,7 @@ impl Server {
         if let Message::SameLayout(SameLayout::Handoff { key, .. }) = &message {
             self.watch_handoff(key);
         }
+        self.reception = Reception::Messages;
         self.watch_founder(from, view);
         self.confirm(from, view, &message);
         self.watch_inflow(from, address, &message);
@@ -103,7 +105,7 @@ impl Server {
         self.delays.heard(from, &mut self.timers, self.now.at);
         let is_page = matches!(message, Message::SameLayout(SameLayout::RefillPage { .. }));
         let answered = message.request().filter(|_| message.is_answer());
-        self.step(Input::Peer { from, view, message, ambient });
+        self.step_or_delay(address, Input::Peer { from, view, message, ambient });
         if let Some(id) = answered
             && !self.node.needs_answer(id, from)
         {

@@ -109,6 +109,9 @@ impl Server {
     }
 
     pub(super) fn is_cut_off(&self) -> bool {
+        if self.is_ignored() {
+            return true;
+        }
         let suspects: BTreeSet<NodeId> =
             self.node.suspects().chain(self.detector.unanswering()).collect();
         !suspects.is_empty()

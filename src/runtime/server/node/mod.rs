@@ -30,8 +30,10 @@ mod founders;
 mod frames;
 mod health;
 pub(crate) mod hosts;
+mod ignored;
 mod inflow;
 mod layouts;
+mod missed_layout;
 mod notices;
 mod outlines;
 mod peers;
@@ -170,6 +172,8 @@ pub struct Server<S: ?Sized = dyn Store> {
     repeats: Repeats,
     aliases: Aliases,
     founders: Founders,
+    reception: ignored::Reception,
+    missed_layout: missed_layout::MissedLayout,
     rivals: rivals::Rivals,
     answers: Answers,
     /// When to increment the rollback counters, by which peers detect an old backup of this disk.
@@ -241,6 +245,8 @@ impl<S: Store> Server<S> {
             repeats: Repeats::new(&lengths),
             aliases: Aliases::new(process),
             founders: Founders::new(slow, now.at),
+            reception: ignored::Reception::OnlyPongs(0),
+            missed_layout: Default::default(),
             rivals: BTreeMap::new(),
             answers: Answers::default(),
             rollback: CounterSchedule::new(now.at, 0),

@@ -35,6 +35,7 @@ impl Server {
         let was_silent = self.is_silent(node);
         self.heard(node);
         self.detector.found.insert(node);
+        self.count_pong(node);
         // The pong to a heartbeat ends a suspicion only if missed heartbeats have caused it. A node
         // that is suspected because a request timed out may answer heartbeats, and still be too
         // slow, or its disk too full, to serve requests.

@@ -31,9 +31,20 @@ impl Server {
     /// few. Returns `None` if the request may succeed, or if the core will refuse it for a more
     /// specific reason.
     pub(super) fn shortfall(&self, request: &Request) -> Option<Shortfall> {
-        self.detector.unanswering().next()?;
+        if !self.is_ignored() {
+            self.detector.unanswering().next()?;
+        }
         if self.node.is_unconfirmed() || self.node.is_verifying() || !self.node.is_member() {
             return None;
+        }
+        // The copies of an ignored process are not those of a member, so they count for no quorum.
+        if self.is_ignored() {
+            let replication = self.node.ring().replication(self.config.settings());
+            let is_get = request.operation == Operation::Get;
+            return Some(Shortfall {
+                got: 0,
+                need: if is_get { replication.r } else { replication.w },
+            });
         }
         let shortfall = self.shortfall_in(self.node.ring(), request)?;
         // During a layout change there are two rings, and a get may need a quorum in only one of

@@ -10,6 +10,7 @@ mod moves;
 mod neighbours;
 mod network;
 mod operator;
+mod returns;
 mod sockets;
 
 use dynamo_client::internal::simulate;

@@ -26,7 +26,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-const TICK_MS: usize = 10;
+pub(super) const TICK_MS: usize = 10;
 /// The index in `Network::clients` of the client that sends the operator's commands.
 const OPERATOR: usize = 0;
 

@@ -30,7 +30,7 @@ impl Network {
         self.await_whole(self.machines.len() - FOUNDERS);
     }
 
-    fn add(&mut self, side: Side, id: NodeId, address: SocketAddr, file: File) -> usize {
+    pub(super) fn add(&mut self, side: Side, id: NodeId, address: SocketAddr, file: File) -> usize {
         self.machines.push(Machine {
             side,
             id,
@@ -93,7 +93,7 @@ impl Network {
         copies
     }
 
-    fn status(&self, machine: usize, digests: Digests) -> Option<Status> {
+    pub(super) fn status(&self, machine: usize, digests: Digests) -> Option<Status> {
         let server = self.machines[machine].server.as_ref()?;
         (!server.node().is_verifying()).then(|| server.status_at_once(digests))
     }
