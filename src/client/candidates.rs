@@ -96,19 +96,18 @@ impl Client {
             return;
         }
         let Some(routing) = &mut self.routing else { return };
-        let takes_addresses = self.is_partition_aware || is_own_address(node, status);
+        let own = own_address(status);
+        let takes_addresses = self.is_partition_aware || own == Some(node);
         routing.learn(node, status, takes_addresses, system::now());
+        if let Some(own) = own.filter(|_| !takes_addresses) {
+            self.probe_aliases(node, own, status);
+        }
     }
 }
 
-/// Returns whether `asked`, the address at which the client reached a node, is the address that the
-/// node reports as its own in `status`.
-///
-/// If the two differ, there is a tunnel or a NAT between client and node. The addresses in the
-/// layout then belong to another network. In the client's network they may lead to another cluster
-/// that was founded from the same configuration files.
-fn is_own_address(asked: SocketAddr, status: &Status) -> bool {
+/// Returns the address that a node reports as its own in `status`.
+fn own_address(status: &Status) -> Option<SocketAddr> {
     // Use `members.me`, which comes from the node's configuration file, and not the layout. The
     // layout does not list a former member, and still has the old address of a member that moved.
-    status.members.as_ref().is_some_and(|members| members.me.address.parse() == Ok(asked))
+    status.members.as_ref()?.me.address.parse().ok()
 }

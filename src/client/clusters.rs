@@ -103,6 +103,7 @@ impl Client {
     fn follow(&mut self, cluster: Option<LayoutHash>) {
         self.caller.keep_to(cluster);
         self.aliases.clear();
+        self.alias_probe = None;
         if let Some(routing) = &mut self.routing {
             routing.forget();
         }

@@ -19,7 +19,10 @@ impl AddressBook {
         }
         for (node, entry) in self.entries.iter().filter(|it| it.1.is_member && *it.0 != self.me) {
             let address = match entry.heard {
-                _ if has_foreign_layout => Some(self.without_layouts(entry)),
+                // In a cluster that was restored on other machines, the layouts point to the original
+                // cluster, and the configuration file may do so too. Only a message shows where a
+                // member of this cluster is.
+                heard if has_foreign_layout => Some(heard.unwrap_or(NOWHERE)),
                 Some(heard) => instead_of_listed(entry, heard),
                 None => self.instead_of_taken(entry),
             };
@@ -28,14 +31,6 @@ impl AddressBook {
             }
         }
         moved
-    }
-
-    /// Returns a member's address without relying on the layouts. In a cluster that was restored on
-    /// other machines, the layouts still point to the original cluster. So every member needs a
-    /// replacement address, which is [`NOWHERE`] if none is known.
-    fn without_layouts(&self, entry: &Entry) -> SocketAddr {
-        let guess = entry.called.first().copied().or(entry.file());
-        entry.heard.unwrap_or_else(|| self.if_free(guess))
     }
 
     /// Returns a replacement address for a member that this node has not heard from, if other nodes

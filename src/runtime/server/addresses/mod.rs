@@ -28,8 +28,8 @@
 //! | In this node's staged plan | Yes | Only for gossip, and only if it was staged since this node's start |
 //! | Any other | No, the message is dropped | No |
 //!
-//! - **Clients.** A node that is away gives its clients the addresses that it calls, in place of
-//!   those in the layout.
+//! - **Clients.** A node that is away gives its clients only the addresses at which it has heard
+//!   the members, in place of those in the layout.
 //! - **Addresses that change hands.** An address in a layout is void if host names put the member
 //!   elsewhere, and another member there.
 //! - **A missed move.** If a sender at an unknown address has a later layout, the node asks for

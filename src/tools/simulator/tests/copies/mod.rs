@@ -188,6 +188,7 @@ fn the_original_refuses_the_layout_of_a_copy_whose_files_name_a_live_member() {
             network.start(*copy, Flag::None);
         }
         network.wait(10_000);
+        assert!(!network.check_addresses(copies[0]).contains(&live), "clients would write there");
         assert!(network.tell(copies[0], Command::Stage(network.address_step(copies[0]))));
         assert!(network.commit(copies[0]) && network.tell(copies[0], Command::Down(NodeId(2))));
         network.wait(20_000);
