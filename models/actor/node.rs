@@ -162,7 +162,7 @@ impl NodeActor {
     /// Builds the actors of a scenario's nodes for [`stateright::actor::spawn`]. `address` gives
     /// the address of n0, n1, ...
     ///
-    /// Each message is one datagram. With [`json`](crate::stateright::json), a key and all its
+    /// Each message is one datagram. With [`json`](crate::json), a key and all its
     /// siblings must therefore fit in about 32,000 bytes.
     pub fn at(
         scenario: &Scenario,

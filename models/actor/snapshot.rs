@@ -69,7 +69,7 @@ impl<'a> Snapshot<'a> {
     ///
     /// A model normally removes the messages that can no longer have an effect. If a condition
     /// calls this method, `Check` keeps those messages, and so has more
-    /// states. A model from [`ActorCluster::of`](crate::stateright::ActorCluster::of) does not keep
+    /// states. A model from [`ActorCluster::of`](crate::model::ActorCluster::of) does not keep
     /// them.
     pub fn messages(&self) -> impl Iterator<Item = &'a Envelope> + use<'a> {
         self.reads_messages.store(true, Ordering::Relaxed);

@@ -57,7 +57,7 @@ pub fn properties<M: Judged>(asked: impl Iterator<Item = Question>) -> Vec<Prope
     asked.filter_map(|asked| Some(Property::always(asked.name(), condition(asked)?))).collect()
 }
 
-/// Appends the always-true property [`EXPLORE_EVERYTHING`], which keeps Stateright from stopping
+/// Appends the always-true property `EXPLORE_EVERYTHING`, which keeps Stateright from stopping
 /// its search early.
 pub fn with_dummy<M: Model>(mut properties: Vec<Property<M>>) -> Vec<Property<M>> {
     properties.push(Property::always(EXPLORE_EVERYTHING, |_, _| true));

@@ -251,6 +251,17 @@ pub fn disagreements(all: &[Status]) -> Vec<RangeId> {
     differ
 }
 
+/// All addresses of each member of `layouts`. Ignores texts that are not addresses.
+pub fn of_layouts<'a>(
+    layouts: impl IntoIterator<Item = &'a Layout>,
+) -> BTreeMap<NodeId, BTreeSet<SocketAddr>> {
+    let mut all: BTreeMap<NodeId, BTreeSet<SocketAddr>> = BTreeMap::new();
+    for member in layouts.into_iter().flat_map(Layout::members) {
+        all.entry(member.id).or_default().extend(member.address.parse::<SocketAddr>());
+    }
+    all
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -269,15 +280,4 @@ mod tests {
         assert_eq!(disagreements(&all), [RangeId(0), RangeId(3)]);
         assert_eq!(disagreements(&all[..1]), []);
     }
-}
-
-/// All addresses of each member of `layouts`. Ignores texts that are not addresses.
-pub fn of_layouts<'a>(
-    layouts: impl IntoIterator<Item = &'a Layout>,
-) -> BTreeMap<NodeId, BTreeSet<SocketAddr>> {
-    let mut all: BTreeMap<NodeId, BTreeSet<SocketAddr>> = BTreeMap::new();
-    for member in layouts.into_iter().flat_map(Layout::members) {
-        all.entry(member.id).or_default().extend(member.address.parse::<SocketAddr>());
-    }
-    all
 }

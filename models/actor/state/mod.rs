@@ -18,7 +18,7 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use steps::Slot;
 
-/// A state of an [`ActorCluster`](crate::stateright::ActorCluster).
+/// A state of an [`ActorCluster`](crate::model::ActorCluster).
 #[derive(Clone)]
 pub struct ActorState {
     pub(crate) actors: Vec<Hashed<Slot>>,

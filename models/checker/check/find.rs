@@ -1,5 +1,5 @@
 //! Finds a run that violates a property, or a run that exercises a protocol mechanism. The run is a
-//! shortest one, unless [`Trace::may_be_longer`] is set.
+//! shortest one, unless [`Trace::may_be_longer`](crate::trace::Trace::may_be_longer) is set.
 //!
 //! Each function calls its argument `report` with the progress of the search. The search stops if
 //! `report` returns false.
@@ -36,7 +36,7 @@ pub(crate) fn counterexample_in(
     Finder::new(limits, report).brief(encoding).counterexample(scenario, property)
 }
 
-/// Searches for a shortest run that uses all of `mechanisms`, in any order. [`Trace::reaches`]
+/// Searches for a shortest run that uses all of `mechanisms`, in any order. [`Trace::reaches`](crate::trace::Trace::reaches)
 /// gives the step at which each mechanism is used. The result [`Found::Holds`] means that no single
 /// run uses them all. Each mechanism may still occur in a different run.
 pub fn example(

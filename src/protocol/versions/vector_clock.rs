@@ -42,6 +42,7 @@ impl VectorClock {
     }
 
     /// Returns the number of nodes that have an entry in the clock.
+    #[expect(clippy::len_without_is_empty, reason = "no caller asks whether it is empty")]
     pub fn len(&self) -> usize {
         self.0.len()
     }

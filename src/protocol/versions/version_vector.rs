@@ -149,6 +149,7 @@ impl VersionVector {
 
     /// Returns how many ranges of consecutive counters the vector stores. Each actor has one range,
     /// and one more for each gap in its counters.
+    #[expect(clippy::len_without_is_empty, reason = "no caller asks whether it is empty")]
     pub fn len(&self) -> usize {
         self.0.len()
     }

@@ -2,7 +2,7 @@
 //!
 //! The core sets a gossip timer for every member. The server replaces these timers with one clock,
 //! and picks one random peer at each tick. With the adaptive pace, the interval halves at each tick
-//! while the membership changes, down to [`FASTEST`], and doubles again afterwards.
+//! while the membership changes, down to `FASTEST`, and doubles again afterwards.
 
 use dynamo_protocol::ids::NodeId;
 use serde::{Deserialize, Serialize};

@@ -22,7 +22,8 @@ impl AddressBook {
                 // In a cluster that was restored on other machines, the layouts point to the original
                 // cluster, and the configuration file may do so too. Only a message shows where a
                 // member of this cluster is.
-                heard if has_foreign_layout => Some(heard.unwrap_or(NOWHERE)),
+                heard if !are_ours.present => Some(heard.unwrap_or(NOWHERE)),
+                _ if has_foreign_layout => Some(self.without_next_layout(entry)),
                 Some(heard) => instead_of_listed(entry, heard),
                 None => self.instead_of_taken(entry),
             };
@@ -31,6 +32,12 @@ impl AddressBook {
             }
         }
         moved
+    }
+
+    /// Returns a member's address if only the next layout is foreign: where this node has heard the
+    /// member, or else where it calls the member.
+    fn without_next_layout(&self, entry: &Entry) -> SocketAddr {
+        entry.heard.unwrap_or_else(|| self.if_free(entry.called.first().copied()))
     }
 
     /// Returns a replacement address for a member that this node has not heard from, if other nodes

@@ -175,7 +175,7 @@ fn a_node_follows_a_layout_that_lists_its_socket() {
         assert_eq!(all_of(&book, 1).is_empty(), is_away, "{bound}");
     }
     book.listen(Socket { bound: wildcard(20), is_local: |_| false });
-    assert_eq!((all_of(&book, 1), book.moved()), (vec![], vec![(NodeId(1), at(11))]));
+    assert_eq!((all_of(&book, 1), book.moved()), (vec![], vec![(NodeId(1), NOWHERE)]));
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! A node process that runs one step at a time (`dynamo stepped-node`). Its parent writes one JSON
-//! object per line to its standard input: first an [`Opening`], then [`Step`]s. The process answers
-//! each with one [`StepResult`] on its standard output.
+//! object per line to its standard input: first an `Opening`, then [`Step`]s. The process answers
+//! each with one `StepResult` on its standard output.
 
 use anyhow::{Context as _, Result};
 use dynamo_models::cluster_model::ClusterModel;
