@@ -101,6 +101,9 @@ impl Server {
                             self.set_timer(Timer::Exchange(to), Delay::Exchange);
                         }
                     }
+                    if let Message::AnyLayout(AnyLayout::AskMark { .. }) = message {
+                        self.reception.asked.insert(to);
+                    }
                     self.watch_size(&message);
                     self.watch_outflow(to, &message);
                     let frame = self.frame_for(to, view, message);

@@ -206,8 +206,9 @@ impl Server {
             hints: asked.hints.clone(),
         });
         let store_id = self.store_id.filter(|_| asked.digests == Digests::Layout);
-        let moved =
-            moved_to(self.book.moved()).into_iter().filter(|_| asked.digests == Digests::Layout);
+        let moved = moved_to(self.addresses_for_clients())
+            .into_iter()
+            .filter(|_| asked.digests == Digests::Layout);
         let quorums = [self.config.settings().r, self.config.settings().w].map(u64::from);
         let quorums = FOUNDING_QUORUMS.into_iter().zip(quorums);
         let has_dots = self.config.versioning() == Versioning::Dotted;

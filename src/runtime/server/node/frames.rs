@@ -3,7 +3,6 @@
 
 use super::Server;
 use super::closing::FAREWELL;
-use super::ignored::Reception;
 use super::repeats::Asker;
 use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::NodeId;
@@ -92,7 +91,7 @@ impl Server {
         if let Message::SameLayout(SameLayout::Handoff { key, .. }) = &message {
             self.watch_handoff(key);
         }
-        self.reception = Reception::Messages;
+        self.reception.count_message(from);
         self.watch_founder(from, view);
         self.confirm(from, view, &message);
         self.watch_inflow(from, address, &message);

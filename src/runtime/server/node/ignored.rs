@@ -8,41 +8,80 @@
 //! A process is *ignored* if a member has answered its ping, but no member has sent it a message
 //! since its start. It then counts as cut off, and refuses all requests. A node in an ordinary
 //! partition gets no pong, so this rule does not concern it.
+//!
+//! A single member can ignore this node too. The file of a restored copy may still have the address
+//! of a member of the original cluster, which answers pings and drops messages. Clients must not get
+//! that address, or they would write into the original.
 
 use super::Server;
+use crate::addresses::NOWHERE;
 use dynamo_protocol::door::{Input, Timer};
 use dynamo_protocol::ids::NodeId;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 
 /// The number of pongs without a message after which the node logs a warning. Fewer can be the
 /// result of lost datagrams.
 const PONGS_BEFORE_WARNING: u32 = 8;
 
 /// What this process has received from other nodes since its start.
-#[derive(Debug)]
-pub(super) enum Reception {
-    /// No message has arrived, but this many pongs.
-    OnlyPongs(u32),
-    Messages,
+#[derive(Debug, Default)]
+pub(super) struct Reception {
+    has_message: bool,
+    /// The number of pongs that have arrived before the first message.
+    pongs: u32,
+    /// The neighbours that the core has asked for its rollback counter, and that have sent no
+    /// message since.
+    pub(super) asked: BTreeSet<NodeId>,
+    /// The nodes of `asked` that have answered a ping.
+    running: BTreeSet<NodeId>,
+}
+
+impl Reception {
+    /// Records that a message of `sender` has arrived, which then does not ignore this node.
+    pub(super) fn count_message(&mut self, sender: NodeId) {
+        self.has_message = true;
+        self.asked.remove(&sender);
+        self.running.remove(&sender);
+    }
 }
 
 impl Server {
     pub(super) fn is_ignored(&self) -> bool {
-        matches!(self.reception, Reception::OnlyPongs(1..))
+        self.reception.pongs > 0
+            && !self.reception.has_message
             && self.node.is_checking()
             && self.node.is_member()
             && !self.is_replaying()
     }
 
+    /// Returns the members whose addresses in the layouts a client must not use, each with the
+    /// address to use instead. A member that ignores this node gets no address.
+    pub(super) fn addresses_for_clients(&self) -> Vec<(NodeId, SocketAddr)> {
+        let mut moved = BTreeMap::from_iter(self.book.moved());
+        for &member in &self.reception.running {
+            let is_member = self.node.membership().is_some_and(|known| known.has(member));
+            if is_member && self.book.heard(member).is_none() {
+                moved.insert(member, NOWHERE);
+            }
+        }
+        Vec::from_iter(moved)
+    }
+
     /// Records a pong of `member`. If this process seems to be ignored, it sends gossip to that
     /// member, whose answer ends the doubt.
     pub(super) fn count_pong(&mut self, member: NodeId) {
-        let Reception::OnlyPongs(pongs) = &mut self.reception else { return };
-        *pongs = pongs.saturating_add(1);
-        let is_warning_due = *pongs == PONGS_BEFORE_WARNING;
+        if self.reception.asked.contains(&member) {
+            self.reception.running.insert(member);
+        }
+        if self.reception.has_message {
+            return;
+        }
+        self.reception.pongs = self.reception.pongs.saturating_add(1);
         if !self.is_ignored() {
             return;
         }
-        if is_warning_due {
+        if self.reception.pongs == PONGS_BEFORE_WARNING {
             tracing::warn!(
                 "{} refuses requests, because the members answer its pings but drop its messages; stop this \
                  process if the node has moved, or else tell the members its address with `dynamo admin address`",

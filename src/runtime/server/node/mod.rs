@@ -245,7 +245,7 @@ impl<S: Store> Server<S> {
             repeats: Repeats::new(&lengths),
             aliases: Aliases::new(process),
             founders: Founders::new(slow, now.at),
-            reception: ignored::Reception::OnlyPongs(0),
+            reception: Default::default(),
             missed_layout: Default::default(),
             rivals: BTreeMap::new(),
             answers: Answers::default(),

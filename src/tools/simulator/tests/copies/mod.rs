@@ -197,6 +197,22 @@ fn the_original_refuses_the_layout_of_a_copy_whose_files_name_a_live_member() {
     });
 }
 
+/// The layout has never changed, so the copy takes the addresses in its files for its own layout.
+#[test]
+fn a_copy_of_the_first_layout_gives_its_clients_no_address_of_the_original() {
+    for_seeds(4, |network| {
+        network.may_cross = true;
+        let (copies, live) = (network.copy(), network.machines[2].address);
+        for copy in &copies[..2] {
+            network.machines[*copy].file.founders.insert(NodeId(2), live);
+            network.start(*copy, Flag::None);
+        }
+        network.wait(3_000);
+        let given = network.check_addresses(copies[0]);
+        assert!(given.contains(&network.machines[copies[1]].address) && !given.contains(&live));
+    });
+}
+
 #[test]
 fn a_withdrawal_ends_once_the_address_of_a_moved_member_is_staged() {
     for_seeds(4, |network| {
