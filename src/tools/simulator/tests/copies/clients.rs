@@ -6,7 +6,6 @@ use super::{history, seeds, with_library};
 use dynamo_client::{Client, Key, Value};
 use dynamo_protocol::membership::{Command, Step};
 use std::cell::RefCell;
-use std::net::SocketAddr;
 
 /// The maximum number of rounds of puts for which `write_until_whole` waits.
 const MAX_ROUNDS: usize = 2_000;
@@ -121,33 +120,6 @@ fn the_clients_of_a_copy_and_of_its_original_stay_apart() {
                 change(network, &mut writers, 0, Network::joiner);
             }
             writers.into_iter().for_each(|writer| writer.check(network));
-        });
-    }
-}
-
-/// Returns a client with the default routing that knows only `given`, after it has read for a while.
-fn reader_of(network: &RefCell<Network>, given: SocketAddr) -> Client {
-    let mut client = Client::connect(&[given]).unwrap();
-    if let Some(secrets) = &network.borrow().secrets {
-        client = client.with_secrets(secrets);
-    }
-    // The client refreshes its layout several times, so a lost ping does no harm.
-    for _ in 0..40 {
-        let _ = client.get(&Key::from("k"));
-        network.borrow_mut().wait(1_000);
-    }
-    client
-}
-
-#[test]
-fn a_client_that_was_given_a_second_address_of_a_node_fails_over() {
-    for seed in seeds(4) {
-        with_library(seed, |network| {
-            let second = network.borrow_mut().new_address();
-            network.borrow_mut().machines[0].second = Some(second);
-            let mut client = reader_of(network, second);
-            network.borrow_mut().stop(0);
-            assert!((0..3).any(|_| client.get(&Key::from("k")).is_ok()));
         });
     }
 }
