@@ -87,6 +87,17 @@ impl History {
         }
     }
 
+    /// Treats all writes so far as unacknowledged. They may then be lost, and the writes that they
+    /// overwrote may come back. Call this when the whole store is deliberately taken back in time.
+    pub fn forget_acknowledgements(&mut self) {
+        for key in &mut self.keys {
+            key.frontier.clear();
+        }
+        for write in &mut self.writes {
+            (write.replaced, write.is_gone) = (None, false);
+        }
+    }
+
     /// Records that a store or a hint has gained a copy of a write.
     pub fn hold(&mut self, write: Write) {
         let past = &mut self.writes[write as usize];

@@ -18,8 +18,8 @@ pub const MAX_OBJECT_BYTES: usize = 4 * 1024 * 1024;
 /// put's context may name only writes that the coordinator's copy has seen.
 ///
 /// The limit guards against forged contexts, so normal use must stay far below it. Each node adds
-/// one actor to a key that it writes. It adds another after each lost disk, each start with a disk
-/// that may have been rolled back, and each crash with buffered writes. The limit cannot be raised
+/// one actor to a key that it writes. It adds another after each lost disk, each crash, and each
+/// start for which a neighbour does not vouch (`node/rollback.rs`). The limit cannot be raised
 /// freely, because the largest object must still fit into one frame.
 pub const MAX_CONTEXT_ACTORS: usize = 4096;
 

@@ -336,7 +336,7 @@ decisions! {
     "new-keys": "omitted", ChasesNewKeys = "chased";
 
     // Correct: a node resends its rollback counter to a neighbour that refills after a disk
-    // loss. If a restarted node finds that a neighbour has forgotten the counter, it begins a
+    // loss. If a neighbour does not vouch for the counter of a restarted node, that node begins a
     // new incarnation.
     // Canary: a neighbour with a new disk lets any old backup pass the rollback
     // check. The restored node then reuses dots and loses a write.
@@ -350,9 +350,9 @@ decisions! {
     // is open.
     "moving-fallback": "replaced", MovingFallbackDropped = "dropped";
 
-    // Correct: a restored node resets the rollback counters that it stores for its neighbours.
-    // Canary: the node keeps the old counters, so a neighbour's equally old backup
-    // passes the rollback check. That neighbour then reuses dots and loses a write.
+    // Correct: a node vouches only for a rollback counter that it has received since its start.
+    // Canary: the node also vouches for a counter from its disk, so a neighbour's equally old
+    // backup passes the rollback check. That neighbour then reuses dots and loses a write.
     "restored-counters": "reset", RestoredCountersVouch = "kept";
 
     // Correct: during a layout change, a request prefers fallbacks that own the key in neither
@@ -360,4 +360,10 @@ decisions! {
     // Canary: a get may choose the node that gains the key. The get then fails,
     // because that node is still fetching the key.
     "first-fallback": "free", FallbackInRingOrder = "next-on-ring";
+
+    // Correct: a node begins a new incarnation unless its disk records a clean stop.
+    // Canary: the node treats every stop as clean. A snapshot from just before a crash then passes
+    // the rollback check, and the node reuses dots. The model has no clean stops, so this choice
+    // also lets the checker test the other conditions of that check.
+    "unclean-stop": "doubted", UncleanStopTrusted = "trusted";
 }

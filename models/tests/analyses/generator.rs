@@ -195,6 +195,8 @@ fn a_pair_finds_the_new_disk_that_vouches_for_a_backup() {
         .into_iter()
         .find(|pair| pair.title.ends_with("LostDisk, then UnnoticedBackup"))
         .unwrap();
+    assert!(pair.cluster.policy.choose("unclean-stop", "trusted"));
+    assert_eq!(statuses(&pair), [Status::Holds; 3]);
     assert!(pair.cluster.policy.choose("forgotten-counter", "vouches"));
     assert_eq!(statuses(&pair), [Status::Refuted; 3]);
     assert!((0..10).any(|seed| sample(&pair, seed).refuted.is_some()));
@@ -204,6 +206,8 @@ fn a_pair_finds_the_new_disk_that_vouches_for_a_backup() {
 fn a_pair_finds_the_restored_neighbour_that_vouches_for_a_backup() {
     let title = "UnnoticedBackup, a lost message, then UnnoticedBackup";
     let mut pair = pairs().into_iter().find(|pair| pair.title.ends_with(title)).unwrap();
+    assert!(pair.cluster.policy.choose("unclean-stop", "trusted"));
+    assert_eq!(statuses(&pair), [Status::Holds; 2]);
     assert!(pair.cluster.policy.choose("restored-counters", "kept"));
     assert_eq!(statuses(&pair), [Status::Refuted; 2]);
 }

@@ -43,8 +43,15 @@ fn each_wrong_decision_is_shown() {
     let chosen: BTreeSet<(&str, &str)> = chosen.collect();
     // The decisions listed here need no exhibit, because they are canaries of other tests.
     for (decision, choices) in Policy::DECISIONS.iter().filter(|it| {
-        !["new-keys", "forgotten-counter", "moving-fallback", "restored-counters", "first-fallback"]
-            .contains(&it.0)
+        ![
+            "new-keys",
+            "forgotten-counter",
+            "moving-fallback",
+            "restored-counters",
+            "first-fallback",
+            "unclean-stop",
+        ]
+        .contains(&it.0)
     }) {
         for choice in &choices[1..] {
             assert!(chosen.contains(&(*decision, *choice)), "no exhibit has {decision} {choice}");

@@ -47,8 +47,10 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "it is in the check for a backup that was restored unnoticed",
         &[
-            "a-restored-disk-keeps-its-counters",
+            "a-counter-vouches-for-every-start",
+            "a-clean-stop-counts-for-ever",
             "a-forgotten-counter-needs-no-new-name",
+            "a-counter-from-the-disk-vouches",
             "each-restart-in-doubt-writes-under-a-new-name",
             "an-old-disk-lives-on",
             "a-new-disk-hears-no-counter",

@@ -7,6 +7,17 @@
 //! is higher than the one on its disk, the disk is old, and the node continues as after
 //! [`Start::Restored`].
 //!
+//! Some old disks pass that comparison, and an old disk has forgotten dots that the node issued. So
+//! a node keeps its incarnation only if both of these show that its disk is current:
+//!
+//! - The disk records a clean stop. A snapshot of a running node does not, and it can lack writes
+//!   although it has the latest counters.
+//! - Every neighbour *vouches* for the counter from its memory (`witness.rs`). A neighbour's disk
+//!   proves nothing, because it may have been restored too.
+//!
+//! Otherwise the node begins a new incarnation, and keeps its data. That adds one actor to each key
+//! that the node writes afterwards.
+//!
 //! The node serves no requests until all neighbours have answered or a request timeout has passed.
 //! After the timeout it continues *in doubt*. It begins a new incarnation, because an old disk has
 //! forgotten dots that it issued. It also exchanges no copies with a neighbour until that neighbour
@@ -31,34 +42,31 @@
 //! backup until the counters are raised again.
 //!
 //! A neighbour with a new or restored disk has forgotten the counter, so the node resends the
-//! counter with each page of that neighbour's refill. A neighbour that still has no counter cannot
-//! tell whether the disk is old. To be safe, the node then begins a new incarnation.
+//! counter with each page of that neighbour's refill.
 //!
-//! The check cannot detect a backup that was made after the counters were last raised. So the node
+//! The comparison misses a backup that was made after the counters were last raised. So the node
 //! raises them when the content of its disk changes.
 
 use super::Node;
-use super::base::{Base, Evidence, Rings, Trust};
+use super::base::{Base, Evidence, Flag, Rings, Trust};
 use super::start::began_with_lost_disk;
 use super::unfinished::Unfinished;
 use crate::door::{Delay, Effect, Effects, Ignored, Input, Note, Start, Timer};
 use crate::ids::{ClientId, NodeId};
-use crate::membership::View;
 use crate::message::{AnyLayout, Message};
 use crate::policy::Wrong;
 use crate::ring::Ring;
-use crate::store::{Durability, Record, RecordKey, records_from};
+use crate::store::{Durability, Record, RecordKey};
 use crate::versions::Incarnation;
 use alloc::collections::BTreeSet;
-use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 /// The state of an unfinished rollback check, in which a node asks its neighbours whether its disk
 /// is an old backup.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct Check {
-    /// A random incarnation that identifies this check. The node switches to it if the disk is an
-    /// old backup, or if the check times out.
+    /// A random incarnation that identifies this check. The node switches to it unless the check
+    /// shows that the disk is current.
     life: Incarnation,
     /// The highest id that a client session could have had when the node started.
     latest: ClientId,
@@ -105,6 +113,9 @@ impl Node {
         let Some(own) = self.base.incarnation.filter(|_| self.check.is_none()) else {
             return self.base.ignore(Ignored::BadStart);
         };
+        let has_stopped_cleanly =
+            self.base.is(Flag::Stopped) || self.base.policy().has(Wrong::UncleanStopTrusted);
+        self.base.set_flag(Flag::Stopped, false);
         let silent = witnesses(&self.base.rings, self.base.id);
         if silent.is_empty() && !self.base.config.gossips() {
             return;
@@ -116,7 +127,7 @@ impl Node {
         if self.is_unconfirmed() || (!is_restart && began_with_lost_disk(&self.base)) {
             expect_any(&mut self.base, &silent);
         }
-        if trust == Trust::Doubts {
+        if trust == Trust::Doubts || (is_restart && !has_stopped_cleanly) {
             self.base.replace_incarnation(life);
         }
         for &peer in &silent {
@@ -183,11 +194,12 @@ impl Node {
         };
         check.silent.remove(&from);
         let sent = number(&self.base, &RecordKey::MarkFor(from));
-        let is_forgotten =
-            known == 0 && sent > 0 && !self.base.policy().has(Wrong::ForgottenCounterVouches);
+        // A neighbour that does not vouch reports a lower counter than it has stored, or 0.
+        let is_vouched_for =
+            (known == sent && sent > 0) || self.base.policy().has(Wrong::ForgottenCounterVouches);
         if known > sent {
             self.begin_again();
-        } else if is_forgotten && check.trust == Trust::Waits {
+        } else if !is_vouched_for && check.trust == Trust::Waits {
             self.base.replace_incarnation(life);
         }
         if self.base.incarnation.is_none() {
@@ -222,7 +234,7 @@ impl Node {
         }
         self.base.incarnation = None;
         self.base.suspects.clear();
-        (self.requests, self.refiller, self.reaper, self.change) = Default::default();
+        (self.requests, self.refiller, self.reaper, self.change, self.witness) = Default::default();
         self.start(Start::Restored { incarnation: life, latest });
         if self.base.incarnation.is_some() {
             expect_any(&mut self.base, &check.silent);
@@ -325,7 +337,7 @@ pub(super) fn may_resurrect(check: &Option<Check>, base: &Base) -> bool {
 
 /// Returns the nodes that store the rollback counters of `node`. These are its neighbours, the
 /// nodes that share a key with it. If N = 1, it has no neighbours and uses all other members.
-fn witnesses(rings: &Rings, node: NodeId) -> BTreeSet<NodeId> {
+pub(super) fn witnesses(rings: &Rings, node: NodeId) -> BTreeSet<NodeId> {
     let mut witnesses = BTreeSet::clone(&rings.neighbours);
     if witnesses.is_empty() && rings.contains(node) {
         witnesses.extend(rings.live().flat_map(Ring::nodes).filter(|other| **other != node));
@@ -347,7 +359,8 @@ fn is_without_copies(message: &Message) -> bool {
     is_of_layouts || message.extension().is_some() || is_about_counters(message)
 }
 
-fn number(base: &Base, name: &RecordKey) -> u64 {
+/// Returns the rollback counter in the record `name`, or 0 if there is none.
+pub(super) fn number(base: &Base, name: &RecordKey) -> u64 {
     match base.store.get(name) {
         Some(Record::Mark(mark)) => mark,
         _ => 0,
@@ -363,9 +376,13 @@ const ANY: u64 = u64::MAX;
 
 /// How far a new or restored disk jumps above the rollback counter that a neighbour reports. A
 /// higher counter from the lost disk may still be in flight to that neighbour, and must not make
-/// the new disk look like a backup. The value exceeds the increments that a node makes in half a
-/// day.
+/// the new disk look like a backup. The value exceeds the increments that a node makes in six
+/// hours.
 const UNHEARD_RAISES: u64 = 1 << 20;
+
+/// The amount by which a rollback counter rises. A neighbour that does not vouch reports one less
+/// than it has stored, and that must still be more than the counter of any older disk.
+const RAISE: u64 = 2;
 
 fn expect_any(base: &mut Base, peers: &BTreeSet<NodeId>) {
     for &peer in peers {
@@ -380,24 +397,10 @@ fn raise_counter(base: &mut Base, peer: NodeId, known: Option<u64>) {
     let mark = match (number(base, &name), known) {
         (ANY, None) => return,
         (last, Some(known)) if last == ANY || known > last => known.saturating_add(UNHEARD_RAISES),
-        (last, _) => last.saturating_add(1),
+        (last, _) => last.saturating_add(RAISE),
     };
     base.store.put(name, Record::Mark(mark), Durability::Durable);
     base.send(peer, AnyLayout::Marked { mark });
-}
-
-/// After a restore, sets to 0 the rollback counters that this node stores for its neighbours. These
-/// counters are as old as the backup, so a neighbour that is restored from an equally old backup
-/// would pass its check. The records are not deleted, because they show that these neighbours run a
-/// release with rollback counters.
-pub(super) fn forget_neighbours(base: &mut Base) {
-    if base.policy().has(Wrong::RestoredCountersVouch) {
-        return;
-    }
-    let names = records_from(&base.store, RecordKey::MarkOf(NodeId(0))).map(|(name, _)| name);
-    for name in Vec::from_iter(names.take_while(|name| matches!(name, RecordKey::MarkOf(_)))) {
-        base.store.put(name, Record::Mark(0), Durability::Durable);
-    }
 }
 
 /// Sends this node's rollback counter to `peer` again, because `peer` may have lost the stored
@@ -409,25 +412,5 @@ pub(super) fn remind(base: &mut Base, peer: NodeId) {
     let mark = number(base, &RecordKey::MarkFor(peer));
     if mark > 0 && mark != ANY {
         base.send(peer, AnyLayout::Marked { mark });
-    }
-}
-
-/// Answers a rollback check: sends `from` the highest rollback counter that this node has received
-/// from it. `from` uses the answer to detect that its disk is an old backup.
-pub(super) fn answer(base: &mut Base, (from, view): (NodeId, View), life: Incarnation) {
-    // Report 0 if `from` has a newer layout and is not this node's neighbour yet. The stored
-    // counter may be from a lost disk, and this node will reset it when it adopts that layout.
-    let is_void =
-        base.rings.view.is_before(&view) && !witnesses(&base.rings, base.id).contains(&from);
-    let mark = if is_void { 0 } else { number(base, &RecordKey::MarkOf(from)) };
-    base.send(from, AnyLayout::KnownMark { life, mark });
-}
-
-/// Stores the new rollback counter of `from`.
-pub(super) fn learn(base: &mut Base, from: NodeId, mark: u64) {
-    let name = RecordKey::MarkOf(from);
-    match mark > number(base, &name) {
-        true => base.store.put(name, Record::Mark(mark), Durability::Durable),
-        false => base.ignore(Ignored::Stale),
     }
 }

@@ -7,7 +7,7 @@ use core::fmt;
 use serde::{Deserialize, Serialize};
 
 /// Identifies one lifetime of a node's disk. A node gets a new random incarnation whenever it
-/// starts on an empty or a restored disk.
+/// starts on a disk that is empty, or that may have been restored.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]

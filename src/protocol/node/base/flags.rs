@@ -2,7 +2,7 @@
 //!
 //! [`RecordKey`] is released, so it cannot get new variants for the flags. Each flag therefore uses
 //! the record of a rollback counter (*mark*) that is otherwise unused: a counter of the node for
-//! itself, or for the id `u64::MAX`, which no configuration file can give to a node.
+//! itself, or for an id near `u64::MAX`, which no configuration file can give to a node.
 
 use super::Base;
 use crate::ids::NodeId;
@@ -22,6 +22,9 @@ pub enum Flag {
     /// The cluster has run with `reap = "on"` at some time, so tombstones may have been removed.
     /// The flag stays set whatever the setting is now (`reaped.rs`).
     Reaped,
+    /// The node has stopped cleanly, and has not started since. A snapshot of a running node's disk
+    /// lacks this flag (`rollback.rs`).
+    Stopped,
 }
 
 impl Flag {
@@ -32,6 +35,7 @@ impl Flag {
             Flag::Unconfirmed => RecordKey::MarkOf(node),
             Flag::Unfetched => RecordKey::MarkFor(node),
             Flag::Reaped => RecordKey::MarkFor(NodeId(u64::MAX)),
+            Flag::Stopped => RecordKey::MarkFor(NodeId(u64::MAX - 1)),
         }
     }
 
@@ -63,14 +67,14 @@ impl Base {
         }
     }
 
-    pub(super) fn is(&self, flag: Flag) -> bool {
+    pub(crate) fn is(&self, flag: Flag) -> bool {
         match flag {
             Flag::Unconfirmed => self.is_unconfirmed,
-            Flag::Unfetched | Flag::Reaped => flag.is_in(&self.store, self.id),
+            Flag::Unfetched | Flag::Reaped | Flag::Stopped => flag.is_in(&self.store, self.id),
         }
     }
 
-    pub(super) fn set_flag(&mut self, flag: Flag, is_set: bool) {
+    pub(crate) fn set_flag(&mut self, flag: Flag, is_set: bool) {
         match is_set {
             _ if self.is(flag) == is_set => return,
             true => self.store.put(flag.name(self.id), Record::Mark(1), Durability::Durable),

@@ -91,7 +91,16 @@ fn contexts() {
     assert_eq!(both_answers(&n0, over(MAX_CONTEXT_ACTORS - 1)), [ok(), ok()]);
     let foreign = refusal(Refusal::ForeignContext);
     let too_many = over(MAX_CONTEXT_ACTORS);
-    assert_eq!(both_answers(&n0, too_many), [foreign.clone(), foreign.clone()]);
+    assert_eq!(answers(&alone().ask(too_many.clone())), std::slice::from_ref(&foreign));
+
+    // Another owner may have seen these writes, so n0 refuses only after both others have.
+    let mut asked = n0.clone();
+    assert_eq!(receivers(&asked.ask(too_many.clone())), [1]);
+    let forward = Message::AnyLayout(AnyLayout::Forward(too_many));
+    let refused = Message::AnyLayout(AnyLayout::Forwarded { id: id(1), answer: foreign.clone() });
+    assert_eq!(sent(&USUAL.node(1).hear(0, forward)), [(0, refused.clone())]);
+    assert_eq!(receivers(&asked.hear(1, refused.clone())), [2]);
+    assert_eq!(answers(&asked.hear(2, refused)), std::slice::from_ref(&foreign));
 
     let of_another_scheme = Versioning::LastWriterWins.empty_context();
     let request = write(1, Some(of_another_scheme), Some("a"));
@@ -343,7 +352,7 @@ fn a_key_of_many_actors_can_still_be_written_and_deleted() {
     let mut n0 = Setup { w: 1, ..USUAL }.node(0);
     let invented = context(2 * MAX_CONTEXT_ACTORS);
     assert_eq!(
-        answers(&n0.ask(write(1, Some(invented), None))),
+        answers(&alone().ask(write(1, Some(invented), None))),
         [refusal(Refusal::ForeignContext)]
     );
     let object = object_over(context(2 * MAX_CONTEXT_ACTORS));

@@ -5,6 +5,8 @@ use super::town::{Town, member};
 use dynamo_fixtures::*;
 use dynamo_protocol::door::{Effect, Ignored, Input, Note, Timer};
 use dynamo_protocol::ids::{ClientId, RequestId};
+use dynamo_protocol::internal::STOP;
+use dynamo_protocol::limits::MAX_CONTEXT_ACTORS;
 use dynamo_protocol::membership::Step;
 use dynamo_protocol::message::{Answer, AnyLayout, Message, Refusal};
 use dynamo_protocol::settings::Settings;
@@ -61,7 +63,7 @@ fn it_serves_nobody_before_all_have_answered() {
     assert_eq!(sent(&n0.hear(1, read_for(2))), [(1, ask())], "n1 is there: it is asked again");
     for peer in [1, 2, 3] {
         assert!(n0.node.is_verifying());
-        assert_eq!(sent(&n0.hear(peer, knows(0))), [(peer, marked(1))]);
+        assert_eq!(sent(&n0.hear(peer, knows(0))), [(peer, marked(2))]);
     }
     assert_eq!(sent(&n0.hear(1, read_for(3))).len(), 1);
     assert!(!n0.node.is_refilling());
@@ -79,16 +81,45 @@ fn a_neighbour_that_knows_a_higher_mark_gives_an_old_disk_away() {
     assert_eq!(n0.hear(2, knows(7)), ignored(Ignored::Stale));
 }
 
-#[test]
-fn a_neighbour_that_has_forgotten_the_mark_does_not_vouch_for_the_disk() {
-    let mut before = restarted(used());
-    assert_eq!(sent(&before.hear(1, knows(0))), [(1, marked(1))]);
-    for (known, expected) in [(1, life(&before)), (0, LIFE)] {
-        let mut n0 = restarted(before.node.store().crashed());
-        n0.hear(1, knows(known));
-        assert_eq!((life(&n0), n0.node.is_refilling()), (expected, false));
+/// Returns the disk of n0 with the rollback counter 2 for each neighbour.
+fn with_counters(is_stopped_cleanly: bool) -> Disk {
+    let mut n0 = USUAL.node(0);
+    n0.take(Input::Mark);
+    if is_stopped_cleanly {
+        n0.take(STOP);
     }
-    assert_ne!(life(&before), LIFE);
+    n0.node.store().crashed()
+}
+
+#[test]
+fn a_node_keeps_its_incarnation_only_after_a_clean_stop_that_all_neighbours_vouch_for() {
+    let old = life(&USUAL.node(0));
+    assert_ne!(old, LIFE);
+    let cases = [
+        (true, Some(2), old),
+        (true, Some(1), LIFE),
+        (true, Some(0), LIFE),
+        (true, None, LIFE),
+        (false, Some(2), LIFE),
+    ];
+    for (is_stopped_cleanly, last_answer, expected) in cases {
+        let mut n0 = restarted(with_counters(is_stopped_cleanly));
+        n0.hear(1, knows(2));
+        n0.hear(2, knows(2));
+        match last_answer {
+            Some(known) => n0.hear(3, knows(known)),
+            None => n0.take(Input::Timer(Timer::Verify)),
+        };
+        assert_eq!(life(&n0), expected, "{is_stopped_cleanly} {last_answer:?}");
+        assert!(!n0.node.is_verifying() && !n0.node.is_refilling());
+    }
+}
+
+#[test]
+fn a_clean_stop_counts_only_for_the_next_start() {
+    let running = restarted(with_counters(true));
+    assert_ne!(life(&running), LIFE);
+    assert_eq!(life(&restarted(running.node.store().crashed())), LIFE);
 }
 
 /// Returns a restarted n0 that cannot yet tell whether its disk is an old backup. n1 has answered
@@ -112,7 +143,7 @@ fn it_goes_on_without_the_silent_but_in_doubt() {
     let told = sent(&effects);
     assert_eq!((told.len(), &told[1]), (2, &(2, ask())));
     assert_eq!(sent(&n0.hear(2, read_for(5))), [(2, ask())]);
-    assert_eq!(sent(&n0.hear(2, knows(0))), [(2, marked(1))]);
+    assert_eq!(sent(&n0.hear(2, knows(0))), [(2, marked(2))]);
     assert!(matches!(sent(&n0.hear(2, read_for(5)))[..], [(2, _)]));
     assert!(n0.hear(3, knows(2)).contains(&Effect::Note(Note::OldDisk)));
     assert!(n0.node.is_refilling());
@@ -190,7 +221,30 @@ fn a_neighbour_remembers_the_highest_mark() {
     assert_eq!(sent(&n1.hear(0, ask())), [(0, knows(0))]);
     n1.hear(0, marked(4));
     assert_eq!(n1.hear(0, marked(3)), ignored(Ignored::Stale));
-    assert_eq!(sent(&n1.crashed().hear(0, ask())), [(0, knows(4))]);
+    assert_eq!(sent(&n1.hear(0, ask())), [(0, knows(4))]);
+}
+
+#[test]
+fn a_neighbour_does_not_vouch_for_a_counter_from_its_disk() {
+    let mut n1 = USUAL.node(1);
+    n1.hear(0, marked(4));
+    let mut n1 = n1.crashed();
+    n1.hear(0, marked(4));
+    assert_eq!(sent(&n1.hear(0, ask())), [(0, knows(3))]);
+    n1.hear(0, marked(6));
+    assert_eq!(sent(&n1.hear(0, ask())), [(0, knows(6))]);
+}
+
+#[test]
+fn a_neighbour_vouches_for_only_one_start_with_the_same_counter() {
+    let mut n1 = USUAL.node(1);
+    n1.hear(0, marked(4));
+    for _ in 0..2 {
+        assert_eq!(sent(&n1.hear(0, ask())), [(0, knows(4))], "a query may be repeated");
+    }
+    let life = Incarnation(LIFE.0 + 1);
+    let answer = n1.hear(0, Message::AnyLayout(AnyLayout::AskMark { life }));
+    assert_eq!(sent(&answer), [(0, Message::AnyLayout(AnyLayout::KnownMark { life, mark: 3 }))]);
 }
 
 /// n0 may have lost its disk while n2 was not a member. n0's rollback counter for n2 then restarts
@@ -210,7 +264,7 @@ fn a_node_that_becomes_a_neighbour_resets_the_stored_mark() {
 #[test]
 fn a_running_node_raises_its_mark() {
     let mut n0 = USUAL.node(0);
-    for number in [1, 2] {
+    for number in [2, 4] {
         let all = [1, 2, 3].map(|peer| (peer, marked(number)));
         assert_eq!(sent(&n0.take(Input::Mark)), all);
     }
@@ -240,7 +294,7 @@ fn a_founded_node_that_others_know_has_lost_its_disk() {
     n0.take(Input::Verify { life, latest: LATEST });
     assert!(!n0.node.is_verifying() && !n0.node.is_refilling());
     let knows = |mark| Message::AnyLayout(AnyLayout::KnownMark { life, mark });
-    assert_eq!(sent(&n0.hear(1, knows(0))), [(1, marked(1))]);
+    assert_eq!(sent(&n0.hear(1, knows(0))), [(1, marked(2))]);
     assert!(n0.hear(2, knows(5)).contains(&Effect::Note(Note::OldDisk)));
     assert!(n0.node.is_refilling());
 }
@@ -275,28 +329,69 @@ fn deliver(hosts: &mut [Host], from: usize, effects: &[Effect]) {
     }
 }
 
-/// A normal restart must not give the node a new identity (incarnation). Each incarnation adds an
+/// Stops the nodes `ids` cleanly, as the server does, and then starts them all again. `number` must
+/// differ from that of earlier restarts.
+fn restart_cleanly(hosts: &mut [Host], ids: &[usize], number: u64) {
+    for &id in ids {
+        let effects = hosts[id].take(Input::Mark);
+        deliver(hosts, id, &effects);
+    }
+    for &id in ids {
+        let ambient = hosts[id].ambient;
+        hosts[id].take(STOP);
+        hosts[id] = hosts[id].crashed();
+        hosts[id].ambient = ambient;
+    }
+    let verify = || Input::Verify { life: Incarnation(100 + number), latest: BEFORE };
+    let queries = Vec::from_iter(ids.iter().map(|&id| (id, hosts[id].take(verify()))));
+    for (id, effects) in queries {
+        deliver(hosts, id, &effects);
+    }
+}
+
+/// Lets node `id` overwrite its copy with a put of `client`.
+fn overwrite(hosts: &mut [Host], id: usize, client: u64) {
+    let context = hosts[id].copy().map(|copy| copy.context());
+    let effects = hosts[id].ask(write(1000 + client, context, Some("v")));
+    deliver(hosts, id, &effects);
+}
+
+fn three_nodes() -> Vec<Host> {
+    (0..3).map(|id| Setup { nodes: 3, ..USUAL }.node(id)).collect()
+}
+
+/// A rolling restart must not give a node a new identity (incarnation). Each incarnation adds an
 /// entry to the version vectors, and entries are never removed.
 #[test]
-fn contexts_do_not_grow_in_a_month_of_daily_restarts() {
-    let setup = Setup { nodes: 3, ..USUAL };
-    let mut hosts: Vec<Host> = (0..3).map(|id| setup.node(id)).collect();
+fn contexts_do_not_grow_in_a_month_of_daily_rolling_restarts() {
+    let mut hosts = three_nodes();
     for day in 0..30 {
         for id in 0..3 {
-            let ambient = hosts[id].ambient;
-            hosts[id] = hosts[id].crashed();
-            hosts[id].ambient = ambient;
-            let life = Incarnation(100 + 3 * day + id as u64);
-            let effects = hosts[id].take(Input::Verify { life, latest: BEFORE });
-            deliver(&mut hosts, id, &effects);
-            let context = hosts[id].copy().map(|copy| copy.context());
-            let client = 1000 + 3 * day + id as u64;
-            let effects = hosts[id].ask(write(client, context, Some("v")));
-            deliver(&mut hosts, id, &effects);
+            restart_cleanly(&mut hosts, &[id], 3 * day + id as u64);
+            overwrite(&mut hosts, id, 3 * day + id as u64);
         }
     }
     let copy = hosts[0].copy().expect("it was written");
     assert_eq!((copy.context().actors(), copy.siblings().count()), (3, 1));
+}
+
+#[test]
+fn a_key_takes_puts_after_restarts_of_all_nodes_have_passed_the_limit_on_actors() {
+    let mut hosts = three_nodes();
+    let days = MAX_CONTEXT_ACTORS as u64 / 3 + 2;
+    for day in 0..days {
+        restart_cleanly(&mut hosts, &[0, 1, 2], day);
+        (0..3).for_each(|id| overwrite(&mut hosts, id, 3 * day + id as u64));
+    }
+    let copy = hosts[0].copy().expect("it was written");
+    assert_eq!((copy.context().actors() as u64, copy.siblings().count()), (3 * days, 1));
+
+    // Only n2 stores the next write. A client reads it there, and then sends its put to n0.
+    hosts[2].ask(write(9_000, Some(copy.context()), Some("missed")));
+    let context = hosts[2].copy().map(|copy| copy.context());
+    let effects = hosts[0].ask(write(9_001, context, Some("last")));
+    deliver(&mut hosts, 0, &effects);
+    assert!(hosts.iter().all(|host| host.values() == ["last"]));
 }
 
 #[test]
@@ -322,5 +417,5 @@ fn a_new_disk_sends_no_counter_to_a_neighbour_that_has_never_answered() {
     let mut n0 = USUAL.amnesiac(0, LIFE.0).0;
     n0.take(verify());
     n0.hear(1, knows(7));
-    assert_eq!(sent(&n0.restarted().take(Input::Mark)), [(1, marked(7 + LEAP + 1))]);
+    assert_eq!(sent(&n0.restarted().take(Input::Mark)), [(1, marked(7 + LEAP + 2))]);
 }

@@ -6,6 +6,7 @@ use crate::cases;
 use dynamo_fixtures::*;
 use dynamo_protocol::door::{Effect, Input, Start, Timer};
 use dynamo_protocol::ids::{NodeId, RequestId};
+use dynamo_protocol::message::{AnyLayout, Message};
 use dynamo_protocol::settings::{DurabilityMode, Settings};
 use dynamo_protocol::store::RecordKey;
 use dynamo_protocol::versions::Incarnation;
@@ -168,7 +169,13 @@ proptest! {
         let durability = DurabilityMode::Durable;
         let settings = Settings { durability, reap: false, ..setup.settings };
         let mut host = Setup { settings, ..setup }.node(id);
-        inputs.into_iter().filter(is_certain).for_each(|input| drop(host.take(input)));
+        // A node also remembers which rollback counters it has received, so leave these out.
+        let is_counter = |input: &Input| {
+            matches!(input, Input::Peer { message: Message::AnyLayout(AnyLayout::Marked { .. }), .. })
+        };
+        for input in inputs.into_iter().filter(|input| is_certain(input) && !is_counter(input)) {
+            host.take(input);
+        }
         finish(&mut host);
         for peer in (0..setup.nodes).filter(|&peer| peer != id) {
             host.hear(peer, refused(9));

@@ -38,12 +38,12 @@ pub(crate) struct ClusterArgs {
     nodes: Option<u16>,
     #[command(flatten)]
     settings: SettingFlags,
-    /// Folder for the data of all nodes. If you put it back from a copy, add --restored
+    /// Folder for the data of all nodes
     /// [default: a new one that is removed at the end]
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// Tell all nodes that --data was put back from a copy. Pass it at the first start after that.
-    /// Otherwise new writes reuse the ids of lost ones, and a later import can drop them
+    /// Tell all nodes that --data was put back from a copy. They then fetch each other's data before
+    /// their copies count for gets
     #[arg(long, requires = "data")]
     restored: bool,
     /// Record a journal of each node in this folder. `dynamo audit` checks the journals against the

@@ -39,5 +39,13 @@ named! {
         /// a lost disk, a restored backup, a join or a leave. In half of the cases the clients
         /// pause meanwhile, because their writes could repair the damage and so hide a bug.
         Pair = "pair",
+        /// A member crashes, and starts on a snapshot that was taken just before the crash.
+        RestoreSnapshot = "restore-snapshot",
+        /// All members go back to their backups, and start without `--restored`. In half of the
+        /// cases the backups are taken while all members are stopped.
+        RestoreAll = "restore-all",
+        /// All members start before their volumes are mounted, and so find empty data folders.
+        /// Later they start again on their volumes.
+        LateMount = "late-mount",
     }
 }

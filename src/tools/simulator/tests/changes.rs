@@ -33,7 +33,9 @@ fn every_procedure_happens_and_ends_with_a_whole_cluster() {
     // short seed ranges of the quick test are chosen to contain such runs.
     for (file, seeds) in [("procedures.toml", 72..84), ("reaping.toml", 60..72)] {
         let all = safe_runs(&read(file), sample(seeds, 0..1_000));
-        let has_own_test = |name: &&str| ["pair", "restart"].contains(name);
+        let has_own_test = |name: &&str| {
+            ["pair", "restart", "restore-snapshot", "restore-all", "late-mount"].contains(name)
+        };
         let procedures = Procedure::ALL.iter().map(|it| it.name()).filter(|it| !has_own_test(it));
         for name in procedures.chain(["old-disks", "full-disks-named", "messages-for-other-nodes"])
         {
@@ -55,7 +57,7 @@ fn one_routine_after_another_loses_no_write() {
 fn a_pair_finds_the_new_disk_that_vouches_for_a_backup() {
     let mut simulation = read("pairs.toml");
     (simulation.setup.nodes, simulation.changes.as_mut().unwrap().spares) = (2, 0);
-    let vouches = [("forgotten-counter", "vouches")];
+    let vouches = [("forgotten-counter", "vouches"), ("unclean-stop", "trusted")];
     let seed = (0..500).find(|seed| loses(&simulation, *seed, &vouches)).unwrap();
     println!("seed {seed}");
     safe_runs(&simulation, seed..seed + 1);

@@ -7,6 +7,7 @@ mod links;
 mod mutation;
 mod pbs;
 mod refinement;
+mod restores;
 mod service;
 mod simulate;
 mod steady;

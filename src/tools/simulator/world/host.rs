@@ -249,7 +249,7 @@ impl World {
         let host = &mut self.hosts[node as usize];
         host.is_busy = false;
         if host.server.has_closed(host.inbox.is_empty()) {
-            return self.stop(node);
+            return self.exit(node);
         }
         match host.inbox.is_empty() {
             true => self.set_alarm(node),

@@ -79,6 +79,10 @@ impl World {
             return self.stop_stranded();
         }
         let contact = pick(&mut self.random.changes, self.hosts.len()) as u32;
+        if self.hosts.iter().all(|host| host.is_stopped) {
+            // The procedure that has stopped all nodes goes on with tasks that need no contact.
+            return self.follow_runbook(contact);
+        }
         let host = &self.hosts[contact as usize];
         let answers = host.is_up() && !host.is_busy && !host.node().is_verifying();
         let Some(known) = host.node().membership().filter(|_| answers).cloned() else { return };

@@ -80,7 +80,7 @@ impl World {
         (host.server, host.woken, host.is_busy, host.is_flushing) = (server, None, false, false);
         host.old_disks = 0;
         self.verify(node, incarnation);
-        // Nodes without data never found a cluster by themselves, so the operator has to.
+        // Nodes without data do not create a new cluster by themselves, so the operator does it.
         if matches!(start, Start::Amnesia { .. }) && self.are_all_disks_lost() {
             self.counters.count("founded-again");
             self.order(node, [Input::Operator(Command::confirm(NodeId(node.into())))]);
@@ -89,6 +89,9 @@ impl World {
 
     /// Whether every member has lost its disk, so that none has data or can confirm a layout.
     fn are_all_disks_lost(&self) -> bool {
+        if !self.operator.runbook.volumes.is_empty() {
+            return false;
+        }
         let nodes = self.hosts.iter().map(Host::node);
         nodes.filter(|node| self.layouts.latest.has(node.id())).all(|node| {
             let disk = node.store();

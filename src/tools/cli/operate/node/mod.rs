@@ -69,9 +69,8 @@ pub(crate) struct NodeArgs {
     /// disk
     #[arg(long)]
     bootstrap: bool,
-    /// Tell the node that its data folder was restored from a backup. If all nodes were restored,
-    /// pass this flag at the first start of each. If only some were restored, the other nodes
-    /// detect the restore without it
+    /// Tell the node that its data folder was restored from a backup. It then fetches the other
+    /// nodes' data, even if they cannot detect the restore
     #[arg(long, conflicts_with = "bootstrap")]
     restored: bool,
     /// Record a journal in this folder. `dynamo audit` checks the journal against the protocol core

@@ -22,6 +22,18 @@ impl World {
         }
     }
 
+    /// Ends a node that has finished its clean shutdown. Its disk then records the clean stop.
+    pub(crate) fn exit(&mut self, node: u32) {
+        self.flush(node);
+        let host = &mut self.hosts[node as usize];
+        _ = host.server.node_mut().handle(dynamo_protocol::internal::STOP);
+        if let Some(log) = &mut host.log {
+            log.commit(host.server.node().store(), true);
+        }
+        host.disk_mut().commit();
+        self.stop(node);
+    }
+
     pub(crate) fn kill(&mut self, node: u32) {
         if !std::mem::replace(&mut self.hosts[node as usize].is_stopped, true) {
             self.crash(node, false);
@@ -67,6 +79,12 @@ impl World {
         self.crash(node, true);
         let host = &mut self.hosts[node as usize];
         (host.faults, host.is_restored) = (host.faults - 1, false);
+    }
+
+    /// Takes the disk of a stopped node back to the operator's last backup of it.
+    pub(super) fn restore_backup(&mut self, node: u32) {
+        let backup = self.operator.runbook.backups[&node].clone();
+        self.restore(node, backup);
     }
 
     /// Replaces the contents of a stopped node's disk with `backup`.

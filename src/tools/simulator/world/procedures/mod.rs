@@ -7,11 +7,13 @@
 //!
 //! `machines.rs` has the actions on machines and disks, and `moves.rs` those on addresses.
 //! `pairs.rs` runs two simple operations, such as a restart and a join, one after the other.
+//! `volumes.rs` starts nodes on disks that look current or new, but are not.
 
 mod machines;
 mod moves;
 mod pairs;
 mod tasks;
+mod volumes;
 
 pub(crate) use tasks::Runbook;
 
@@ -110,6 +112,9 @@ impl World {
             Procedure::MoveFounder | Procedure::MoveAll => self.begin_move(procedure, members)?,
             Procedure::Restart => vec![Task::Close(node), Pause, Boot(node)],
             Procedure::Pair => self.tasks_of_pair(node, &members)?,
+            Procedure::RestoreSnapshot => self.tasks_of_snapshot(node)?,
+            Procedure::RestoreAll => self.tasks_of_whole_restore(&members)?,
+            Procedure::LateMount => volumes::tasks_of_late_mount(&members),
         })
     }
 

@@ -3,6 +3,7 @@
 
 use super::id;
 use super::pairs::Routine;
+use super::volumes::Volume;
 use crate::base::queue::Time;
 use crate::base::random::uniform;
 use crate::parts::disk::Backup;
@@ -45,6 +46,10 @@ pub(super) enum Task {
     Erase(u32),
     BackUp(u32),
     Restore(u32),
+    /// Restores the backups of all members at once.
+    RestoreAll,
+    Unmount(u32),
+    Mount(u32),
     Fill(u32),
     Free(u32),
     /// Turns the removal of tombstones (`reap`) on or off in the configuration files of all nodes.
@@ -74,7 +79,9 @@ pub(crate) struct Runbook {
     pub(super) corrected: BTreeSet<u32>,
     resumes: Time,
     survey: Survey,
-    backups: BTreeMap<u32, Backup>,
+    pub(super) backups: BTreeMap<u32, Backup>,
+    /// The volumes that are not mounted, by their nodes.
+    pub(crate) volumes: BTreeMap<u32, Volume>,
     /// `Some` while the operator has paused the clients. It lists the clients that wanted to send a
     /// request during the pause, and that will send it when the pause ends.
     pub(crate) held_clients: Option<Vec<u32>>,
@@ -132,14 +139,17 @@ impl World {
             Task::BootRestored(node) => self.boot_as(node, true),
             Task::Swap(one, other) => self.swap_addresses(one, other),
             Task::Erase(node) => self.erase(node),
-            Task::BackUp(node) if self.hosts[node as usize].is_busy => return false,
             Task::BackUp(node) => {
-                runbook.backups.insert(node, self.hosts[node as usize].disk_mut().backup());
+                let host = &mut self.hosts[node as usize];
+                if host.is_busy && !host.is_stopped {
+                    return false;
+                }
+                runbook.backups.insert(node, host.disk_mut().backup());
             }
-            Task::Restore(node) => {
-                let backup = runbook.backups[&node].clone();
-                self.restore(node, backup);
-            }
+            Task::Restore(node) => self.restore_backup(node),
+            Task::RestoreAll => self.restore_all(),
+            Task::Unmount(node) => self.unmount(node),
+            Task::Mount(node) => self.mount(node),
             Task::Fill(node) => self.set_full(node, true),
             Task::Free(node) => self.set_full(node, false),
             Task::SwitchReaping => self.files.switch_reaping(),
