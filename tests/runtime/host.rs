@@ -7,7 +7,7 @@ use crate::support::{
 use dynamo_protocol::message::Refusal;
 use dynamo_protocol::ring::{Ring, Strategy};
 use dynamo_protocol::settings::Settings;
-use dynamo_udp::client::{Client, Key, PutError, Read, Value};
+use dynamo_udp::client::{Client, Key, Put, PutError, Read, Value};
 use dynamo_udp::local::Plan;
 use std::fs;
 use std::net::{SocketAddr, UdpSocket};
@@ -82,6 +82,39 @@ fn full_nodes_take_deletes_and_give_the_room_back() {
     cluster.stop(0);
     #[cfg(feature = "verify")]
     cluster.succeeds("audit j");
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
+fn a_node_near_its_memory_limit_refuses_only_new_keys_and_can_start_again() {
+    let mut cluster = Cluster::start_plan(&single());
+    cluster.stop(0);
+    let config = cluster.write_config(&cluster.configs[0]);
+    let start = || {
+        let mut command = Command::new("sh");
+        command.args(["-c", r#"ulimit -d 160000 && exec "$0" node --config "$1""#, DYNAMO]);
+        Running(command.arg(&config).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap())
+    };
+    let node = start();
+    cluster.status(0);
+    let mut client = cluster.client(0).with_timeout(PATIENCE);
+    let key = |number: usize| Key::from(format!("{number:01000}").as_str());
+    client.put(&"first".into(), "old".into(), None).unwrap();
+    let is_refused = |put: &Result<_, _>| matches!(put, Err(PutError::Refused(Refusal::DiskFull)));
+    let refused = (0..1_000).find(|batch| {
+        let puts = (0..200).map(|index| (key(200 * batch + index), Some("v".into()), None));
+        let puts = puts.map(|(key, value, context)| Put { key, value, context, after: Vec::new() });
+        let puts = Vec::from_iter(puts);
+        client.put_all(&Vec::from_iter(&puts)).iter().any(|(_, outcome)| is_refused(outcome))
+    });
+    assert!(refused.unwrap() > 50, "the node must use most of its memory: {refused:?}");
+
+    let Ok(Read::Found { context, .. }) = client.get(&"first".into()) else { panic!("no value") };
+    client.put(&"first".into(), "new".into(), Some(context)).unwrap();
+    drop(node);
+    let _node = start();
+    cluster.status(0);
+    assert_eq!(cluster.values(0, "first"), ["new"]);
 }
 
 #[test]

@@ -156,7 +156,7 @@ pub enum Refusal {
     #[error("the value is longer than {MAX_VALUE_BYTES} bytes; split it over several keys")]
     ValueTooLong,
     /// The coordinator's disk is full.
-    #[error("the node's disk is full; make room on it, or delete keys")]
+    #[error("the node's disk or memory is full; its log says which")]
     DiskFull,
     /// The request's consistency level needs more owners than the key has, or more than are up. For
     /// `LocalQuorum`, only the owners in this node's zone count.

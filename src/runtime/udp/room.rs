@@ -5,8 +5,12 @@
 //! **Deletes** may use the reserve, because otherwise an operator could not free space. While the
 //! core handles a delete, the disk reports that it has room. The checked model includes this case,
 //! because its disks can become full or free between any two steps.
+//!
+//! To the core, a node that is short of **memory** has a full disk too (`memory.rs`).
 
+use crate::memory::Headroom;
 use dynamo_protocol::door::Input;
+use dynamo_protocol::ids::Key;
 use dynamo_protocol::message::{AnyLayout, Message, Operation, SameLayout};
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -30,6 +34,9 @@ pub(super) struct Room {
     has_room_for_deletes: bool,
     /// Whether the core is handling a delete that may use the reserve.
     is_deleting: bool,
+    memory: Headroom,
+    /// Whether the core is handling an input whose writes fit into the memory.
+    fits_memory: bool,
 }
 
 impl Room {
@@ -45,30 +52,41 @@ impl Room {
         self.kept_mib = KEPT_FROM_DELETES_MIB.min(mib.div_ceil(2));
     }
 
-    /// Notes whether `input` is a delete that may use the disk reserve. Pass the input that the
-    /// protocol core is handling, and `None` when the core has finished it.
-    pub(super) fn handles(&mut self, input: Option<&Input>) {
-        self.is_deleting =
-            self.is_full && self.has_room_for_deletes && input.is_some_and(only_deletes);
+    /// Notes which reserves `input` may use, before the core handles it. `is_stored` says whether
+    /// the node already has a copy of a key.
+    pub(super) fn begins(&mut self, input: &Input, is_stored: impl Fn(&Key) -> bool) {
+        self.is_deleting = self.is_full && self.has_room_for_deletes && only_deletes(input);
+        self.fits_memory = self.memory.allows(input, is_stored);
     }
 
-    /// Whether the core must refuse to store data now: the disk is full, and the current input is
-    /// not a permitted delete.
+    /// Notes that the core has finished its input.
+    pub(super) fn ends(&mut self) {
+        (self.is_deleting, self.fits_memory) = (false, false);
+    }
+
+    /// Whether the core must refuse to store data now: the disk or the memory is full, and the
+    /// current input may not use its reserve.
     pub(super) fn refuses(&self) -> bool {
-        self.is_full && !self.is_deleting
+        (self.is_full && !self.is_deleting) || (self.lacks_memory() && !self.fits_memory)
     }
 
-    /// Returns when to check the free space again while the disk is full.
+    fn lacks_memory(&self) -> bool {
+        self.memory != Headroom::AllWrites
+    }
+
+    /// Returns when to check again while the disk or the memory is full.
     pub(super) fn next_look(&self) -> Option<Instant> {
-        self.looked.filter(|_| self.is_full).map(|looked| looked + LOOK_EVERY)
+        let looked = self.looked?;
+        (self.is_full || self.lacks_memory()).then_some(looked + LOOK_EVERY)
     }
 
-    /// Checks the free space, if the last check is old enough.
+    /// Checks the free space and the memory, if the last check is old enough.
     pub(super) fn look(&mut self, folder: &Path) {
         if self.looked.is_some_and(|looked| looked.elapsed() < LOOK_EVERY) {
             return;
         }
         self.looked = Some(Instant::now());
+        self.memory.look();
         // If the file system does not report its free space, the node notices a full disk only when
         // a write fails.
         if let Some(free_mib) = free_mib(folder) {
@@ -150,9 +168,9 @@ mod tests {
             room.reserve_for_deletes(reserve);
             for (free, refuses) in [(kept, false), (kept - 1, true)] {
                 room.notice(free, Path::new(""));
-                room.handles(Some(&delete));
+                room.begins(&delete, |_| true);
                 assert_eq!(room.refuses(), refuses);
-                room.handles(None);
+                room.ends();
                 assert!(room.refuses());
             }
         }

@@ -170,7 +170,7 @@ fn fault(status: &Status) -> Option<String> {
         READY if is_indexing(status) => "rebuilds its Merkle trees".into(),
         READY if lacks_hashes(status) => "keeps no Merkle trees: compare with --deep".into(),
         READY => return None,
-        "disk full" => "has a full disk".into(),
+        "disk full" => "has a full disk or memory".into(),
         state => format!("is {state}"),
     })
 }

@@ -101,7 +101,7 @@ impl Disk {
     }
 
     /// Returns when the event loop must next commit and call [`Disk::compact`], even without any
-    /// writes. This deadline exists only while the disk is full.
+    /// writes. This deadline exists only while the disk or the memory is full.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         self.is_compacting.then(Instant::now).or(self.room.next_look())
     }
@@ -264,12 +264,16 @@ impl Store for Disk {
     }
 
     fn begins(&mut self, input: &Input) {
-        self.room.handles(Some(input));
+        self.room.begins(input, |key| {
+            let name = RecordKey::Object(key.clone());
+            dynamo_server::internal::first_name(&self.log, Bound::Included(&name), None)
+                == Some(name)
+        });
         self.cache.handles(Some(input));
     }
 
     fn ends(&mut self, _: &Effects) {
-        self.room.handles(None);
+        self.room.ends();
         self.cache.handles(None);
     }
 

@@ -113,7 +113,7 @@ fn names(layouts: [&Layout; 2], nodes: Vec<NodeId>) -> Vec<String> {
 pub(super) fn advice(full: &[String]) -> Option<String> {
     (!full.is_empty()).then(|| {
         format!(
-            "the disk is full on {}; free space there, delete keys, or restart with a lower reserve-mib",
+            "the disk is full on {}; free space there, delete keys, or restart with a lower reserve-mib (if its log says so, the node lacks memory instead)",
             full.join(" ")
         )
     })

@@ -1,0 +1,106 @@
+//! Watches how much more memory a node can get, because all keys stay in memory and a failed
+//! allocation aborts the process.
+//!
+//! The node keeps a *reserve* for requests in flight and for its next start. Below the reserve it
+//! refuses new keys, but still overwrites and deletes the keys that it has. These writes add a
+//! little memory too, so below half of the reserve the node refuses all writes. It always answers
+//! gets.
+
+use dynamo_protocol::door::Input;
+use dynamo_protocol::ids::Key;
+use dynamo_protocol::message::{AnyLayout, Message};
+use std::path::Path;
+
+/// The reserve is this fraction of the memory that the node uses. A small node therefore keeps
+/// working on a machine whose memory other programs have nearly filled.
+const RESERVE_DIVISOR: u64 = 3;
+const MIN_RESERVE_BYTES: u64 = 32 << 20;
+const MAX_RESERVE_BYTES: u64 = 1 << 30;
+
+/// The writes for which a node has enough memory.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Headroom {
+    #[default]
+    AllWrites,
+    KnownKeys,
+    NoWrites,
+}
+
+impl Headroom {
+    /// Measures the memory again, and logs a change.
+    pub(super) fn look(&mut self) {
+        let root = Path::new("/");
+        let limits = [dynamo_memory::available(root), dynamo_memory::left_in_process(root)];
+        let (Some(left), Some(used)) = (limits.into_iter().flatten().min(), dynamo_memory::taken())
+        else {
+            return;
+        };
+        let next = self.after(left, used);
+        if std::mem::replace(self, next) == next {
+            return;
+        }
+        let refused = match next {
+            Headroom::AllWrites => return tracing::info!("the node has enough memory again"),
+            Headroom::KnownKeys => "new keys",
+            Headroom::NoWrites => "all puts",
+        };
+        tracing::warn!(
+            "the node uses {} MiB of memory and can get only {} MiB more, so it refuses {refused}; \
+             give it more memory",
+            used >> 20,
+            left >> 20
+        );
+    }
+
+    /// Returns the next state of a node that uses `used` bytes, and can get `left` bytes more.
+    fn after(self, left: u64, used: u64) -> Headroom {
+        let reserve = (used / RESERVE_DIVISOR).clamp(MIN_RESERVE_BYTES, MAX_RESERVE_BYTES);
+        // A node needs a margin to accept new keys again. Otherwise each freed buffer would change
+        // the state.
+        let margin = if self == Headroom::AllWrites { 0 } else { reserve / 4 };
+        if left < reserve / 2 {
+            Headroom::NoWrites
+        } else if left < reserve + margin {
+            Headroom::KnownKeys
+        } else {
+            Headroom::AllWrites
+        }
+    }
+
+    /// Whether the node has enough memory for the writes of `input`. `is_stored` says whether the
+    /// node already has a copy of a key.
+    pub(super) fn allows(self, input: &Input, is_stored: impl Fn(&Key) -> bool) -> bool {
+        if self != Headroom::KnownKeys {
+            return self == Headroom::AllWrites;
+        }
+        match input {
+            Input::Client { request, .. }
+            | Input::Peer { message: Message::AnyLayout(AnyLayout::Forward(request)), .. } => {
+                is_stored(&request.key)
+            }
+            Input::Peer { message, .. } if !message.is_answer() => message.keys().all(is_stored),
+            _ => false,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Headroom::{AllWrites, KnownKeys, NoWrites};
+
+    #[test]
+    fn the_reserve_is_a_third_of_the_used_memory_within_its_bounds() {
+        for (used_mib, reserve_mib) in [(12, 32), (300, 100), (30_000, 1024)] {
+            let (used, reserve) = (used_mib << 20, reserve_mib << 20);
+            let lefts = [reserve, reserve - 1, reserve / 2, reserve / 2 - 1];
+            let states = lefts.map(|left| AllWrites.after(left, used));
+            assert_eq!(states, [AllWrites, KnownKeys, KnownKeys, NoWrites]);
+        }
+    }
+
+    #[test]
+    fn a_node_needs_a_margin_to_accept_new_keys_again() {
+        let after = |left_mib: u64| KnownKeys.after(left_mib << 20, 300 << 20);
+        assert_eq!([after(124), after(125)], [KnownKeys, AllWrites]);
+    }
+}
