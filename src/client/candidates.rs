@@ -26,7 +26,7 @@ impl Client {
         // preference list.
         let given = self.given_nodes();
         let preferred = if self.is_partition_aware { &[][..] } else { &given };
-        let nodes = routing.order_from(preferred, (key, is_put), &given, system::now());
+        let nodes = routing.order_from(preferred, key, &given, system::now());
         let mut nodes = self.suspects_last(nodes)?;
         // Skip a suspected member that the user did not name and that is not known to answer. It
         // may be unreachable from this network, so it gets only pings until it answers one.

@@ -49,11 +49,13 @@ struct Share {
 
 /// Whether the put was certainly not applied, and may be sent to another node.
 fn can_move(outcome: &Outcome) -> bool {
-    use Refusal::{Busy, DiskFull, LevelTooHigh, NoLevels, NotAMember};
+    use Refusal::{Busy, DiskFull, LevelTooHigh, NoLevels, NotAMember, NotAnOwner};
     matches!(
         outcome.1,
         Err(PutError::NobodyThere
-            | PutError::Refused(Busy | DiskFull | LevelTooHigh | NoLevels | NotAMember))
+            | PutError::Refused(
+                Busy | DiskFull | LevelTooHigh | NoLevels | NotAMember | NotAnOwner
+            ))
     )
 }
 
@@ -198,7 +200,7 @@ impl Client {
                 continue;
             };
             let owns = |index: usize| {
-                self.routing.as_ref().is_some_and(|it| it.owns(node, &puts[index].key, true))
+                self.routing.as_ref().is_some_and(|it| it.owns(node, &puts[index].key))
             };
             let forwards = left.len() > 1 && !owns(first);
             let fits = |index: &usize| {

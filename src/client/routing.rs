@@ -56,12 +56,12 @@ impl Routing {
     pub(super) fn order_from(
         &self,
         preferred: &[SocketAddr],
-        (key, is_put): (&Key, bool),
+        key: &Key,
         others: &[SocketAddr],
         now: Instant,
     ) -> Candidates {
         let table = self.table();
-        let list = table.list(key, is_put);
+        let list = table.list(key);
         let mut order = Candidates::with_capacity(others.len());
         for &owner in list.map_or(&[][..], PreferenceList::primaries) {
             order.extend(table.addresses.of(owner));
@@ -81,9 +81,9 @@ impl Routing {
     }
 
     /// Whether the node at `address` owns `key`.
-    pub(super) fn owns(&self, address: SocketAddr, key: &Key, is_put: bool) -> bool {
+    pub(super) fn owns(&self, address: SocketAddr, key: &Key) -> bool {
         let table = self.table();
-        let owners = table.list(key, is_put).map_or(&[][..], PreferenceList::primaries);
+        let owners = table.list(key).map_or(&[][..], PreferenceList::primaries);
         owners.iter().flat_map(|owner| table.addresses.of(*owner)).any(|other| other == address)
     }
 
@@ -233,8 +233,7 @@ mod tests {
         let mut expected = list(&founding, &key);
         let given = [expected[0], other];
         expected.insert(1, other);
-        let order =
-            |routing: &Routing, now| routing.order_from(&[], (&key, true), &given, now).into_vec();
+        let order = |routing: &Routing, now| routing.order_from(&[], &key, &given, now).into_vec();
         assert_eq!(order(&routing, now), expected);
         routing.silent(expected[0], now);
         let without: Vec<SocketAddr> = [&expected[1..], &expected[..1]].concat();
@@ -254,7 +253,7 @@ mod tests {
         assert!(busy.view().is_some(), "the first client brings its layout");
         let new = layout(&[4, 5, 6]);
         poll(&mut busy, &Membership::founding(new.clone(), &()), now);
-        assert_eq!(idle.order_from(&[], (&key, false), &[], now)[..], list(&new, &key));
+        assert_eq!(idle.order_from(&[], &key, &[], now)[..], list(&new, &key));
         busy.forget();
         assert!(busy.view().is_none() && idle.view().is_some());
     }
@@ -266,7 +265,7 @@ mod tests {
         let learnt = |asked: SocketAddr, id: u64| {
             let mut client = crate::Client::connect(&[([127, 0, 0, 1], 1).into()]).unwrap();
             client.learn_layout(asked, &status(id, &membership));
-            client.routing.unwrap().order_from(&[], (&key, true), &[], Instant::now()).into_vec()
+            client.routing.unwrap().order_from(&[], &key, &[], Instant::now()).into_vec()
         };
         assert_eq!(learnt(at(0), 0), list(&founding, &key));
         assert_eq!(learnt(at(7), 7), list(&founding, &key), "a former member is no tunnel");
@@ -279,7 +278,7 @@ mod tests {
         let now = Instant::now();
         let mut routing = Routing::default();
         assert_eq!(
-            routing.order_from(&[], (&Key::from("k"), false), &[at(2), at(1)], now)[..],
+            routing.order_from(&[], &Key::from("k"), &[at(2), at(1)], now)[..],
             [at(2), at(1)]
         );
         assert_eq!(routing.next_poll(&[at(2)], now, |_| 0), Some(at(2)));
@@ -288,21 +287,16 @@ mod tests {
     }
 
     #[test]
-    fn gets_and_puts_use_the_layout_of_their_phase() {
+    fn requests_use_the_layout_that_gets_read() {
         let (now, old, new) = (Instant::now(), layout(&[0, 1, 2]), layout(&[0, 1, 2, 3]));
         let key = moved(&old, &new);
-        let first =
-            |m: &Membership, is_put| routing(m, now).order_from(&[], (&key, is_put), &[], now)[0];
+        let first = |m: &Membership| routing(m, now).order_from(&[], &key, &[], now)[0];
         let (of_old, of_new) = (list(&old, &key)[0], list(&new, &key)[0]);
         let mut membership = Membership::founding(old, &()).propose(new);
-        for (stage, get, put) in [
-            ("proposed", of_old, of_old),
-            ("moving", of_old, of_new),
-            ("reading", of_new, of_new),
-            ("settled", of_new, of_new),
-        ] {
-            assert_eq!(first(&membership, false), get, "{stage}");
-            assert_eq!(first(&membership, true), put, "{stage}");
+        for (stage, expected) in
+            [("proposed", of_old), ("moving", of_old), ("reading", of_new), ("settled", of_new)]
+        {
+            assert_eq!(first(&membership), expected, "{stage}");
             membership = membership.advance();
         }
     }

@@ -33,22 +33,18 @@ pub(super) struct Table {
     pub(super) ahead: Option<SocketAddr>,
 }
 
-/// A membership, with the rings computed from it.
+/// A membership, with the ring computed from it.
 #[derive(Debug)]
 pub(super) struct Known {
     pub(super) membership: Arc<Membership>,
     view: View,
-    /// The ring used to route get requests. During a layout change, this is the old or the new
-    /// ring, depending on the phase of the change.
-    gets: Ring,
-    /// The ring used to route put requests. During a layout change this is the new ring, because
-    /// the new owners will still store the key after the change. A put still needs a quorum in both
-    /// layouts.
-    puts: Ring,
+    /// The ring that gets read. During a layout change, this is the old or the new ring, depending
+    /// on the phase. Puts follow it too, because only its owners coordinate them.
+    ring: Ring,
 }
 
 impl Known {
-    /// Builds the rings for `membership`, or reuses the ones that were built last in this process
+    /// Builds the ring for `membership`, or reuses the one that was built last in this process
     /// if the membership is the same. Rings are large and slow to build, so clients share them.
     fn new(membership: Arc<Membership>) -> Arc<Known> {
         static LATEST: Mutex<Weak<Known>> = Mutex::new(Weak::new());
@@ -57,17 +53,13 @@ impl Known {
             return known;
         }
         let view = membership.view();
-        let change = membership.change().filter(|_| view.phase != Phase::Settled);
-        let next: &Layout = change.map_or(membership.current(), |change| &change.layout);
-        let read = if view.phase == Phase::Reading { next } else { membership.current() };
-        let known =
-            Arc::new(Known { view, gets: Ring::new(read), puts: Ring::new(next), membership });
+        let read: &Layout = match membership.change() {
+            Some(change) if view.phase == Phase::Reading => &change.layout,
+            _ => membership.current(),
+        };
+        let known = Arc::new(Known { view, ring: Ring::new(read), membership });
         *latest = Arc::downgrade(&known);
         known
-    }
-
-    fn list(&self, key: &Key, is_put: bool) -> PreferenceList<'_> {
-        if is_put { &self.puts } else { &self.gets }.preference_list(key)
     }
 }
 
@@ -84,8 +76,8 @@ fn shared(addresses: Addresses) -> Arc<Addresses> {
 
 impl Table {
     /// Returns the preference list of `key`, if the layout is known.
-    pub(super) fn list(&self, key: &Key, is_put: bool) -> Option<PreferenceList<'_>> {
-        self.known.as_ref().map(|known| known.list(key, is_put))
+    pub(super) fn list(&self, key: &Key) -> Option<PreferenceList<'_>> {
+        self.known.as_ref().map(|known| known.ring.preference_list(key))
     }
 
     pub(super) fn view(&self) -> Option<View> {

@@ -366,4 +366,15 @@ decisions! {
     // the rollback check, and the node reuses dots. The model has no clean stops, so this choice
     // also lets the checker test the other conditions of that check.
     "unclean-stop": "doubted", UncleanStopTrusted = "trusted";
+
+    // Correct: while data moves, only an owner in the layout that gets read coordinates a put.
+    // Canary: an owner in either layout does. A replica that loses its disk then refills without
+    // asking the coordinator, and a strict get misses the put.
+    "moving-coordinator": "read-owner", AnyOwnerCoordinates = "any-owner";
+
+    // Correct: a node that does not own a key refuses a put that was forwarded under an earlier
+    // layout, unless it would choose itself as a fallback.
+    // Canary: a former owner takes itself for a fallback. It acknowledges a hint although all owners
+    // are up, and a get misses the put.
+    "late-forward": "refused", LateForwardTaken = "taken";
 }

@@ -50,6 +50,8 @@ fn each_wrong_decision_is_shown() {
             "restored-counters",
             "first-fallback",
             "unclean-stop",
+            "moving-coordinator",
+            "late-forward",
         ]
         .contains(&it.0)
     }) {

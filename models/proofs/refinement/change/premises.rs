@@ -61,8 +61,40 @@ impl Step<'_> {
                     && !self.has(Flag::Unfetched),
                 "the node trusts that the new owners fetch from it, against P5",
             ),
+            (
+                before.view == after.view && self.coordinates_unasked(after, key),
+                "a refill may not ask the coordinator of an open put",
+            ),
         ];
         broken.into_iter().find_map(|(applies, reason)| applies.then_some(reason))
+    }
+
+    /// Whether this node coordinates a strict put of `key` although it is no owner in the layout that
+    /// gets read. A voter that loses its disk during that put may then refill without it.
+    ///
+    /// Two cases are allowed. A put may stay open from the previous stage, until the node reports
+    /// that it has finished the last stage. And while data moves, a peer that knows of the last
+    /// stage may forward a put to a new owner.
+    fn coordinates_unasked(&self, layouts: &Layouts, key: &Key) -> bool {
+        let read = match layouts.view.phase {
+            Phase::Settled => return false,
+            Phase::Moving if !matches!(self.input, Input::Client { .. }) => return false,
+            Phase::Moving => &layouts.rings[0],
+            Phase::Reading => &layouts.rings[1],
+        };
+        if read.preference_list(key).contains_primary(self.node.id())
+            || layouts.rings.iter().all(|ring| ring.replication(self.settings).w == 1)
+        {
+            return false;
+        }
+        let reports_done = self
+            .sent()
+            .any(|sent| matches!(sent.1, Message::AnyLayout(AnyLayout::Gossip { done: true, .. })));
+        self.memory[1].requests.iter().any(|(id, open)| {
+            let is_new = !matches!(self.open(Side::Before, *id), Some(OpenRequest::Put { .. }));
+            matches!(open, OpenRequest::Put { key: of, quorum: Quorum::Strict, .. } if of == key)
+                && (is_new || reports_done)
+        })
     }
 
     fn has(&self, flag: Flag) -> bool {

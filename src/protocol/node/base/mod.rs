@@ -2,6 +2,7 @@
 //! effects of the current input. The other modules of the node (requests, hints, anti-entropy and
 //! so on) call this module, but never call each other.
 
+mod coordinators;
 mod copies;
 mod counts;
 pub(crate) mod entries;
@@ -14,6 +15,7 @@ mod rings;
 mod targets;
 mod transition;
 
+pub(crate) use coordinators::prefers_availability;
 pub(crate) use copies::Place;
 pub use flags::Flag;
 pub(crate) use recovery::{Evidence, Recovery, Trust};

@@ -5,6 +5,7 @@ mod agree;
 mod any;
 mod cluster;
 mod commands;
+mod coordinators;
 mod durability;
 mod epochs;
 mod exchange;

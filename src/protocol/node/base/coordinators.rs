@@ -1,0 +1,57 @@
+//! Decides which owners may coordinate a put while a layout change moves data.
+//!
+//! A replica may acknowledge a put, lose its disk and refill while the put is still open. The
+//! coordinator still counts that vote, so the refill must bring the put back. It does so only if it
+//! asks the coordinator. A refill asks the owners in its node's layouts, and nodes are at most one
+//! stage apart:
+//!
+//! | stage | some node may not know | so this owner must not coordinate |
+//! |---|---|---|
+//! | moving | the next layout yet | an owner that only gains the key |
+//! | reading | the old layout any more | an owner that loses the key |
+//!
+//! In both stages, the owners in the layout that gets read are safe coordinators.
+
+use super::Base;
+use crate::config::Quorum;
+use crate::ids::{Key, NodeId};
+use crate::membership::Phase;
+use crate::policy::Wrong;
+use crate::quorum::level::Level;
+
+impl Base {
+    /// Whether the rule of this file applies to a put with `quorum`. With W = 1 it is not needed,
+    /// because a single lost disk can lose the put anyway.
+    pub(crate) fn restricts_coordinators(&self, quorum: Quorum) -> bool {
+        let mut rings = self.rings.live();
+        self.rings.next.is_some()
+            && !self.policy().has(Wrong::AnyOwnerCoordinates)
+            && (quorum.level().is_some()
+                || rings.any(|ring| ring.replication(self.config.settings()).w > 1))
+    }
+
+    /// Whether this node owns `key` in only one layout, and must forward a put of it to an owner in
+    /// the layout that gets read.
+    pub(crate) fn leaves_put_to_others(&self, key: &Key, quorum: Quorum) -> bool {
+        if !self.restricts_coordinators(quorum) || !self.owns(key) {
+            return false;
+        }
+        let list = self.rings.read().preference_list(key);
+        let is_usable =
+            |owner: &NodeId| !self.suspects.contains(owner) && self.may_forward_to(*owner, quorum);
+        !list.contains_primary(self.id)
+            && (!prefers_availability(quorum) || list.primaries().iter().any(is_usable))
+    }
+
+    /// Whether the change is in its last stage, and this node must leave a put of `key` to the new
+    /// owners.
+    pub(crate) fn gives_up(&self, key: &Key, quorum: Quorum) -> bool {
+        self.rings.view.phase == Phase::Reading && self.leaves_put_to_others(key, quorum)
+    }
+}
+
+/// Whether a put with `quorum` takes any coordinator if no safe one is in reach. Such a put does not
+/// guarantee that a later get sees it anyway.
+pub(crate) fn prefers_availability(quorum: Quorum) -> bool {
+    quorum.is_sloppy() || quorum.level().is_some_and(Level::is_local)
+}
