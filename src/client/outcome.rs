@@ -82,8 +82,8 @@ pub enum PutError {
         "not applied: none of the nodes answers; is the cluster running, and with the same secrets?"
     )]
     NobodyThere,
-    /// The socket failed before the put was sent.
-    #[error("not applied: the socket failed: {0}")]
+    /// The put was not sent, because the socket or the get before a delete failed.
+    #[error("not applied: {0}")]
     NotSent(std::io::Error),
     /// Some replicas may have stored the put. A get may find it now, later or never, so a get
     /// cannot prove that the put failed. To recover, get the key, and put again with that context.

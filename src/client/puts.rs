@@ -23,7 +23,8 @@ pub struct Put {
     pub key: Key,
     /// The value to write. `None` deletes the key.
     pub value: Option<Value>,
-    /// The context from an earlier get. The put replaces the versions that this get returned.
+    /// The context from an earlier get. The put replaces the versions that this get returned. A
+    /// delete without a context gets the key first.
     pub context: Option<Context>,
     /// Request ids that this put's id must exceed, so that a reader can tell which of two siblings
     /// was written later. The put also gets a higher sequence number than each of these ids. Its
@@ -32,7 +33,7 @@ pub struct Put {
 }
 
 /// The id and the result of a put.
-type Outcome = (RequestId, Result<Replicas, PutError>);
+pub(super) type Outcome = (RequestId, Result<Replicas, PutError>);
 
 /// For each put in flight: its node, and its index in the batch.
 type Open = BTreeMap<RequestId, (SocketAddr, usize)>;
@@ -66,7 +67,7 @@ fn refuse<'a>(outcomes: impl IntoIterator<Item = &'a mut Outcome>, refusal: Refu
 }
 
 fn copy(error: &io::Error) -> io::Error {
-    io::Error::new(error.kind(), error.to_string())
+    io::Error::new(error.kind(), format!("the socket failed: {error}"))
 }
 
 impl Client {
@@ -85,10 +86,12 @@ impl Client {
         self.put_one(Put { key: key.clone(), value: Some(value), context, after: Vec::new() })
     }
 
-    /// Deletes a key: a put of a tombstone.
+    /// Deletes a key: a put of a tombstone. With the context from an earlier get, it removes the
+    /// versions that this get returned. Without a context, it gets the key first, and removes all
+    /// that it finds.
     ///
     /// # Errors
-    /// As [`Client::put`].
+    /// As [`Client::put`]. If the get fails, the delete is not applied.
     pub fn delete(&mut self, key: &Key, context: Option<Context>) -> Result<Replicas, PutError> {
         self.put_one(Put { key: key.clone(), value: None, context, after: Vec::new() })
     }
@@ -116,6 +119,9 @@ impl Client {
         // one by one.
         if self.recorder.is_some() && puts.len() > 1 {
             return puts.iter().flat_map(|put| self.put_all_while(&[put], is_wanted)).collect();
+        }
+        if puts.iter().any(|put| put.is_unread_delete()) {
+            return self.read_and_put_all(puts, is_wanted);
         }
         let mut outcomes =
             Vec::from_iter(puts.iter().map(|_| (self.last, Err(PutError::NobodyThere))));

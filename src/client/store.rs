@@ -4,7 +4,7 @@
 use super::{Client, Context, Failed, Key, PutError, Read, Store, Value};
 use dynamo_protocol::message::Replicas;
 use dynamo_protocol::versions::Written;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// An adapter that lets a [`Client`] serve as a [`Store`]. It remembers the context of each key
 /// that it has read, and uses it for later writes of that key. Create a new adapter for each
@@ -14,13 +14,16 @@ use std::collections::BTreeMap;
 pub struct ClientStore<'a> {
     client: &'a mut Client,
     contexts: BTreeMap<String, Context>,
+    /// The keys that were read, and have been neither put nor deleted since.
+    just_read: BTreeSet<String>,
     last_failure: Option<String>,
 }
 
 impl Client {
     /// Wraps this client in a [`Store`] that has no contexts yet.
     pub fn store(&mut self) -> ClientStore<'_> {
-        ClientStore { client: self, contexts: BTreeMap::new(), last_failure: None }
+        let (contexts, just_read) = Default::default();
+        ClientStore { client: self, contexts, just_read, last_failure: None }
     }
 }
 
@@ -68,18 +71,25 @@ impl Store for ClientStore<'_> {
         // would overwrite a value that the application has never seen.
         let values = texts(siblings).ok_or_else(|| self.fail(Failed::NotText, Failed::NotText))?;
         self.contexts.insert(key.into(), context);
+        self.just_read.insert(key.into());
         Ok(values)
     }
 
     fn put(&mut self, key: &str, value: &str) -> Result<(), Failed> {
+        self.just_read.remove(key);
         let context = self.contexts.get(key).cloned();
         let result = self.client.put(&Key::from(key), Value::from(value), context);
         self.end_write(result)
     }
 
     fn delete(&mut self, key: &str) -> Result<(), Failed> {
+        if !self.just_read.contains(key) {
+            self.get(key)?;
+        }
         let result = self.client.delete(&Key::from(key), self.contexts.get(key).cloned());
-        self.end_write(result)
+        self.end_write(result)?;
+        self.just_read.remove(key);
+        Ok(())
     }
 }
 

@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 
 /// One client's view of a cluster. It remembers the context of each key that it has read.
 ///
-/// A put or a delete replaces the values of the last successful get of that key, and no others. So
+/// A put replaces the values of the last successful get of that key, and no others. So
 /// without a get it replaces nothing, and two puts after one get become siblings. Under
 /// last-writer-wins, the write with the later timestamp replaces all others.
 pub trait Store {
@@ -25,10 +25,11 @@ pub trait Store {
     /// [`Failed::NotApplied`] or [`Failed::MaybeApplied`].
     fn put(&mut self, key: &str, value: &str) -> Result<(), Failed>;
 
-    /// Removes the values of the last get of `key`.
+    /// Removes the values of the last get of `key`. If there was no such get, or this client has
+    /// put or deleted the key since, the delete first gets the key itself.
     ///
     /// # Errors
-    /// As [`Store::put`].
+    /// As [`Store::put`], and as [`Store::get`] if it gets the key.
     fn delete(&mut self, key: &str) -> Result<(), Failed>;
 }
 

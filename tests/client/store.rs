@@ -27,8 +27,28 @@ fn a_value_that_is_not_text_is_an_error_and_is_not_replaced() {
     client.put(&Key::from("k"), Value(vec![0xff]), None).unwrap();
     let mut store = client.store();
     assert_eq!(store.get("k"), Err(Failed::NotText));
-    store.delete("k").unwrap();
+    assert_eq!(store.delete("k"), Err(Failed::NotText));
     assert_eq!(store.get("k"), Err(Failed::NotText));
+}
+
+#[test]
+fn a_delete_reads_first_unless_it_follows_a_get() {
+    let cluster = Cluster::start(3, 3, 2, 2);
+    let (mut client, mut other) = (cluster.client(0), cluster.client(1));
+    other.store().put("k", "unseen").unwrap();
+    client.delete(&Key::from("k"), None).unwrap();
+    assert!(cluster.values(0, "k").is_empty());
+
+    let mut store = client.store();
+    other.store().put("k", "unseen").unwrap();
+    store.delete("k").unwrap();
+    assert_eq!(store.get("k"), Ok(Vec::new()));
+    store.put("k", "own").unwrap();
+    store.delete("k").unwrap();
+    assert_eq!(store.get("k"), Ok(Vec::new()));
+    other.store().put("k", "later").unwrap();
+    store.delete("k").unwrap();
+    assert_eq!(store.get("k").unwrap(), ["later"]);
 }
 
 #[test]

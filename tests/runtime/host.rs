@@ -72,7 +72,8 @@ fn full_nodes_take_deletes_and_give_the_room_back() {
         });
         let Some(Read::Found { context, .. }) = read else { unreachable!() };
         assert!(is_refused(client.put(key, "v".into(), Some(context.clone()))));
-        client.delete(key, None).expect("a delete is replicated even if it leaves a sibling");
+        let nothing = Some(Settings::new(2, 2, 2).versioning.empty_context());
+        client.delete(key, nothing).expect("a delete is replicated even if it leaves a sibling");
         client.delete(key, Some(context)).unwrap();
     }
     cluster.obeyed(0, &["leave", "n2"]);

@@ -390,7 +390,7 @@ fn a_put_replaces_only_what_its_own_script_has_read() {
 }
 
 #[test]
-fn replace_overwrites_and_deletes_without_an_earlier_get() {
+fn replace_and_delete_need_no_earlier_get() {
     let mut user = User::new();
     let (code, said) = user.run(&["put", "cart", "figs", "--replace", "--timeout-ms", "50"]);
     assert!(code == Some(1) && said.starts_with("not applied: --replace cannot read"), "{said}");
@@ -403,12 +403,11 @@ fn replace_overwrites_and_deletes_without_an_earlier_get() {
     assert_eq!(user.run(&["get", "cart"]), (Some(0), "plums".into()));
     assert_eq!(user.run(&["put", "cart", "figs", "--replace"]), stored);
 
-    // Another write has replaced the values that the last get returned. This delete therefore
-    // removes nothing, and must print a warning.
-    let (code, said) = user.run(&["delete", "cart"]);
-    assert!(code == Some(0) && said.contains("NOTHING WAS DELETED"), "{said}");
-    assert!(said.contains("--replace"), "{said}");
     assert_eq!(user.run(&["delete", "cart", "--replace"]), stored);
+    for flags in [&[][..], &["--no-context"]] {
+        user.run(&["put", "cart", "apples"]);
+        assert_eq!(user.run(&[&["delete", "cart"], flags].concat()), stored);
+    }
     assert_eq!(user.run(&["get", "cart"]), (Some(1), "not found: deleted\n".into()));
 }
 

@@ -5,6 +5,7 @@
 
 use super::{ApplicationError, Failed, Store};
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::fmt::{self, Debug};
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Once;
@@ -68,7 +69,7 @@ pub(super) struct Closures<'a, T> {
 
 impl<T: Debug + PartialEq> Closures<'_, T> {
     fn replay(&self, client: usize, replies: &Replies) -> Result<Next<T>, ApplicationError> {
-        let mut store = Replay { replies, done: 0, unanswered: None };
+        let mut store = Replay { replies, done: 0, unanswered: None, just_read: BTreeSet::new() };
         let result = quietly(|| (self.clients[client])(&mut store));
         let next = match (store.unanswered, result) {
             (Some(request), _) => Next::Sends(request),
@@ -153,6 +154,8 @@ struct Replay<'a> {
     replies: &'a Replies,
     done: usize,
     unanswered: Option<Request>,
+    /// The keys that were read, and have been neither put nor deleted since.
+    just_read: BTreeSet<String>,
 }
 
 impl Replay<'_> {
@@ -176,15 +179,23 @@ impl Replay<'_> {
 
 impl Store for Replay<'_> {
     fn get(&mut self, key: &str) -> Result<Vec<String>, Failed> {
-        self.ask(Request::Get(key.into()))
+        let values = self.ask(Request::Get(key.into()))?;
+        self.just_read.insert(key.into());
+        Ok(values)
     }
 
     fn put(&mut self, key: &str, value: &str) -> Result<(), Failed> {
+        self.just_read.remove(key);
         self.ask(Request::Put(key.into(), value.into())).map(drop)
     }
 
     fn delete(&mut self, key: &str) -> Result<(), Failed> {
-        self.ask(Request::Delete(key.into())).map(drop)
+        if !self.just_read.contains(key) {
+            self.get(key)?;
+        }
+        self.ask(Request::Delete(key.into()))?;
+        self.just_read.remove(key);
+        Ok(())
     }
 }
 

@@ -329,7 +329,7 @@ impl Store<'_> {
     }
 
     /// Implements `DYNAMO.SET` and `DYNAMO.DEL`: sends one put with the client's context, and never
-    /// retries it. An empty context replaces nothing.
+    /// retries it. With an empty context, a put replaces nothing, and a delete reads the key first.
     pub(crate) fn put(&mut self, key: &[u8], context: &[u8], value: Option<&[u8]>) -> Outcome {
         let decoded =
             BASE64_STANDARD.decode(context).ok().and_then(|it| postcard::from_bytes(&it).ok());

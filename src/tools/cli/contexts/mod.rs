@@ -109,6 +109,11 @@ impl Contexts {
         self.file.is_some()
     }
 
+    /// Whether the user has named the context's file.
+    pub(crate) fn is_named(&self) -> bool {
+        self.file.is_some() && self.callers.is_empty()
+    }
+
     /// Whether contexts are saved for the calling shell or script. False if the user specified a
     /// context file.
     pub(crate) fn are_of_callers(&self) -> bool {

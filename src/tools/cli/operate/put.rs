@@ -53,21 +53,20 @@ pub(crate) struct PutArgs {
 
 /// Delete a key.
 ///
-/// A delete removes the values that were read before it, and no others. That read is done by
-/// --replace, or by an earlier `dynamo get` in this shell or script. Without a read the delete is
-/// blind: it removes nothing, prints a warning, and exits with 0. With `vector-clock` or
-/// `last-writer-wins`, any delete can remove a value that was not read.
+/// The command reads the key, and removes the values that it finds. After a `dynamo get` of the key
+/// in this terminal, it refuses to remove a value that this get has not shown. With --context, it
+/// removes only the values of that get. A concurrent write stays as a sibling.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 stored, 1 refused, or the outcome is unknown, 64 bad usage or input.
 
 Examples:
-  dynamo delete cart --replace
-  dynamo get cart; dynamo delete cart")]
+  dynamo delete cart
+  dynamo get cart --context seen; dynamo delete cart --context seen")]
 pub(crate) struct DeleteArgs {
     /// The key
     key: String,
-    /// Read the key first, and delete all values that the read returns
+    /// Delete all values, even those that an earlier get has not shown
     #[arg(long, conflicts_with_all = ["context", "no_context"])]
     replace: bool,
     #[command(flatten)]
@@ -103,20 +102,32 @@ fn write(
     let (mut client, name) = (connect.client(&nodes)?, Key::from(key));
     client.set_write_level(level);
     client.set_read_level(level.of_replace());
+    let saved = loaded.as_ref().map(|loaded| loaded.context.clone());
     let context = if replace {
-        read_context(connect, &mut client, &name)
+        read_context(connect, &mut client, &name, value.is_none())
             .map(|(context, _)| Some(context))
             .context("--replace cannot read the key")
+    } else if value.is_none() && contexts.is_named() {
+        saved
+            .map(Some)
+            .context("the file of --context has no get of this cluster; get the key again")
+    } else if value.is_none() {
+        let seen = if is_foreign {
+            Seen::InAnotherCluster
+        } else {
+            saved.map_or(Seen::Nothing, Seen::Here)
+        };
+        context_of_delete(connect, &mut client, &name, &seen).map(Some)
     } else if is_foreign {
         check_blind_write(connect, &mut client, &name).map(|()| None)
     } else {
-        Ok(loaded.as_ref().map(|loaded| loaded.context.clone()))
+        Ok(saved)
     };
     let context = match context {
         Ok(context) => context,
         Err(why) => return not_applied(connect, &format!("{why:#}")),
     };
-    let (blind, is_delete) = (context.is_none(), value.is_none());
+    let blind = context.is_none();
     let written = match value {
         Some(value) => client.put(&name, value, context),
         None => client.delete(&name, context),
@@ -142,7 +153,7 @@ fn write(
             Ok(replicas) => {
                 let at = replicas::worth_telling(replicas, connect.verbose);
                 let stored = at.map_or("stored".into(), |at| format!("stored at {at}"));
-                tell(if blind { blind_text(&stored, has_dots(), is_delete) } else { stored });
+                tell(if blind { blind_text(&stored, has_dots()) } else { stored });
             }
             Err(error) => tell(error),
         }
@@ -153,6 +164,35 @@ fn write(
         tell(warning);
     }
     Ok(if written.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// What the last get of a key in this terminal has shown.
+enum Seen {
+    Nothing,
+    Here(versions::Context),
+    InAnotherCluster,
+}
+
+/// Reads the key, and returns the context with which a delete removes all its values. Fails if the
+/// user has decided on the delete after a get, and the key now has a value that this get has not
+/// shown.
+fn context_of_delete(
+    connect: &ConnectArgs,
+    client: &mut Client,
+    key: &Key,
+    seen: &Seen,
+) -> Result<versions::Context> {
+    let (present, has_value) =
+        read_context(connect, client, key, true).context("cannot read the key")?;
+    match seen {
+        Seen::Here(context) if context.descends(&present) => Ok(context.clone()),
+        Seen::Here(_) | Seen::InAnotherCluster if has_value => {
+            bail!(
+                "the key has a value that your last get has not shown; get it again, or use --replace"
+            )
+        }
+        _ => Ok(present),
+    }
 }
 
 fn not_applied(connect: &ConnectArgs, why: &str) -> Result<ExitCode> {
@@ -182,7 +222,8 @@ fn is_of_another_cluster(connect: &ConnectArgs, nodes: &Found, loaded: &Loaded, 
 /// not read. Only dotted version vectors always keep such a value as a sibling (see
 /// `dynamo museum A1`).
 fn check_blind_write(connect: &ConnectArgs, client: &mut Client, key: &Key) -> Result<()> {
-    let (context, has_value) = read_context(connect, client, key).context("cannot read the key")?;
+    let (context, has_value) =
+        read_context(connect, client, key, false).context("cannot read the key")?;
     if has_value && !matches!(context, versions::Context::Dotted(_)) {
         bail!(
             "the key has a value that you have not read, and with this cluster's versioning a \
@@ -193,13 +234,16 @@ fn check_blind_write(connect: &ConnectArgs, client: &mut Client, key: &Key) -> R
 }
 
 /// Reads the key. Returns a context with which a put replaces all current siblings, and whether the
-/// key has a value.
+/// key has a value. For a delete, it fails if only fallbacks have answered, because the delete would
+/// then miss the owners' values.
 fn read_context(
     connect: &ConnectArgs,
     client: &mut Client,
     key: &Key,
+    is_delete: bool,
 ) -> Result<(versions::Context, bool)> {
     match connect.get(client, key)? {
+        read if read.is_in_doubt() && is_delete => bail!("no owner of the key answered"),
         client::Read::Found { context, .. } => Ok((context, true)),
         client::Read::NotFound { context, .. } => Ok((context, false)),
         client::Read::QuorumUnavailable { got, need } => {
@@ -211,26 +255,20 @@ fn read_context(
     }
 }
 
-/// Returns the message for a successful blind write or delete (one without a context). Its effect
-/// depends on `has_dots`: whether the cluster uses dotted version vectors, or `None` if the node
-/// did not report that.
-fn blind_text(stored: &str, has_dots: Option<bool>, is_delete: bool) -> String {
-    let verb = if is_delete { "deletes" } else { "replaces" };
+/// Returns the message for a successful blind put (one without a context). Its effect depends on
+/// `has_dots`: whether the cluster uses dotted version vectors, or `None` if the node did not report
+/// that.
+fn blind_text(stored: &str, has_dots: Option<bool>) -> String {
     match has_dots {
-        Some(true) if is_delete => format!(
-            "warning: NOTHING WAS DELETED. A delete removes only values that were read before it.\n\
-             To delete the key, run the command again with --replace.\n\
-             {stored}, blind: the tombstone is a sibling of the current values"
-        ),
         Some(true) => {
             format!("{stored}, blind: it replaces nothing (to overwrite, add --replace)")
         }
         Some(false) => format!(
-            "{stored}, blind: with this cluster's versioning, it {verb} values that you have not \
+            "{stored}, blind: with this cluster's versioning, it replaces values that you have not \
              read if they count as older (for all values, add --replace)"
         ),
         None => format!(
-            "{stored}, blind: with dotted versions it {verb} nothing, but with another versioning it \
+            "{stored}, blind: with dotted versions it replaces nothing, but with another versioning it \
              may (to be sure, add --replace)"
         ),
     }

@@ -75,7 +75,12 @@ impl User {
         shared.world().judge.pass_to_library(write, number, value.as_ref());
         let result = match value {
             Some(value) => self.client.put(key, value, context),
-            None => self.client.delete(key, context),
+            // The history records what the simulated client has read, so the library must not read
+            // the key itself.
+            None => {
+                let nothing = shared.world().files.config.versioning().empty_context();
+                self.client.delete(key, context.or(Some(nothing)))
+            }
         };
         let refusal = match result {
             Ok(replicas) => return Answer::Stored { replicas },
