@@ -86,6 +86,51 @@ fn data_moves_to_a_cluster_with_other_quorums_and_catches_up() {
 }
 
 #[test]
+fn a_restore_undoes_deletes_and_overwrites_newer_values_only_if_told() {
+    for versioning in
+        [Versioning::Dotted, Versioning::VectorClock { limit: None }, Versioning::LastWriterWins]
+    {
+        let cluster = Cluster::start_with(3, Settings { versioning, ..Settings::new(3, 2, 2) });
+        let keys = ["deleted", "kept", "newer", "revived"];
+        for key in keys {
+            cluster.succeeds(&format!("put {key} old"));
+        }
+        cluster.succeeds("delete revived");
+        cluster.succeeds("export backup");
+        for words in ["delete deleted", "put newer new --replace", "put revived new --replace"] {
+            cluster.succeeds(words);
+        }
+        let values = || keys.map(|key| cluster.values(0, key).join(" "));
+        let said = cluster.exits(1, "restore backup");
+        assert!(
+            said.starts_with("has a newer value: newer\nhas a newer value: revived\n"),
+            "{said}"
+        );
+        assert_eq!(values(), ["old", "old", "new", "new"], "{versioning:?}");
+        assert_eq!(cluster.succeeds("get deleted"), "old", "no tombstone stays as a sibling");
+        for unchanged in [2, 4] {
+            let said = cluster.succeeds("restore backup --replace --json");
+            let result: serde_json::Value = serde_json::from_str(&said).unwrap();
+            assert_eq!((&result["unchanged"], &result["newer"]), (&unchanged.into(), &0.into()));
+            assert_eq!(values(), ["old", "old", "old", ""], "{versioning:?}");
+        }
+    }
+}
+
+#[test]
+fn a_plain_line_is_a_new_write_unless_its_key_has_the_value() {
+    let cluster = Cluster::start(3, 3, 2, 2);
+    let line = "{\"key\":\"k\",\"values\":[\"v\"]}\n";
+    cluster.succeeds("put k v");
+    assert!(import(&cluster, 0, line).contains("no effect on 1 of them"));
+    cluster.succeeds("delete k");
+    for _ in 0..2 {
+        import(&cluster, 0, &line.repeat(2));
+        assert_eq!(cluster.succeeds("get k"), "v");
+    }
+}
+
+#[test]
 fn an_object_larger_than_any_put_moves() {
     let cluster = Cluster::start(1, 1, 1, 1);
     let line = |values: &[String]| format!("{{\"key\":\"k\",\"values\":{values:?}}}");
@@ -118,7 +163,8 @@ fn an_export_goes_on_where_it_was_cut_and_an_import_notices_the_cut() {
         cluster.succeeds("export out --resume");
         assert_eq!(fs::read_to_string(&file).unwrap(), whole);
     }
-    assert_eq!(cluster.succeeds("import out --from-line 602"), "keys imported: 100\n");
+    let said = cluster.succeeds("import out --from-line 602");
+    assert!(said.starts_with("keys imported: 100\nno effect on 100 of them"), "{said}");
     let second = whole.lines().nth(1).unwrap();
     for (from, to, why) in [
         (second, "", "had 700 keys, and this file has 699"),

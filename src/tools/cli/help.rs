@@ -30,7 +30,10 @@ const RELATED: [([&str; 2], &str); 3] = [
         ["theorems", "prove"],
         "`theorems` model-checks the code in small clusters; `prove` proves an abstract model of any size.",
     ),
-    (["export", "import"], "`backup` is another name for `export`, and `restore` for `import`."),
+    (
+        ["import", "restore"],
+        "Both load a file of `export` (or `backup`), but only `restore` undoes deletes and puts.",
+    ),
 ];
 
 /// For each verb with many options, the options that are used most. `--help` lists these options

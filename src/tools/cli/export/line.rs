@@ -1,14 +1,13 @@
 //! One line of an export file: the header, a key with its siblings, or the end marker
 //! (`docs/formats.md`).
 
+use super::reconcile::Content;
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId, Value};
+use dynamo_protocol::ids::{Key, Value};
 use dynamo_protocol::limits::{MAX_KEY_BYTES, MAX_OBJECT_BYTES, MAX_SIBLINGS, MAX_VALUE_BYTES};
 use dynamo_protocol::message::Refusal;
-use dynamo_protocol::versions::{
-    Actor, Dot, Epoch, Incarnation, NewVersion, Object, Stamp, Versioning, Written,
-};
+use dynamo_protocol::versions::{Object, Versioning};
 use serde::{Deserialize, Serialize};
 
 const FORMAT: u64 = 1;
@@ -144,15 +143,15 @@ impl Entry {
         Ok(crc32fast::hash(&[versions, &content].concat()).to_le_bytes())
     }
 
-    /// Builds the object to import into a cluster that uses `versioning`.
-    pub(super) fn object(&self, versioning: Versioning) -> Result<Object> {
-        let Some(object) = self.exported()? else { return self.with_new_versions(versioning) };
+    /// Returns what to import into a cluster that uses `versioning`.
+    pub(super) fn content(&self, versioning: Versioning) -> Result<Content> {
+        let Some(object) = self.exported()? else { return self.plain(versioning) };
         // Refuse an object that uses a different versioning scheme. A conversion would give its
         // values new versions. A later export from the same source would not know those versions,
         // so importing it would not replace these values.
         let other = "it is of another `versioning`; to import it once, remove each `context`";
         ensure!(versioning.admits(&object), other);
-        Ok(object)
+        Ok(Content::Exported(object))
     }
 
     /// Rebuilds the object with its exported versions. Returns `None` if the line has no `context`.
@@ -166,27 +165,14 @@ impl Entry {
         Ok(Some(object))
     }
 
-    /// Builds an object for a line without a `context`. Each value gets a new version that replaces
-    /// nothing. The version's id is derived from a hash of the key and the value. Importing the
-    /// line again therefore creates the same versions, and adds no siblings.
-    fn with_new_versions(&self, versioning: Versioning) -> Result<Object> {
-        let (count, empty) = (self.values.len(), versioning.empty_object());
+    /// Returns the values of a line without a `context`, if the cluster can store them.
+    fn plain(&self, versioning: Versioning) -> Result<Content> {
+        let count = self.values.len();
         let most = if versioning == Versioning::LastWriterWins { 1 } else { MAX_SIBLINGS };
         ensure!(count > 0, "`values` is empty");
         ensure!(count <= most, "it has {count} values, and this cluster keeps {most}; merge them");
         let bytes: usize = self.values.iter().flatten().map(|value| value.0.len()).sum();
         ensure!(bytes <= MAX_OBJECT_BYTES, "its values have more than {MAX_OBJECT_BYTES} bytes");
-        self.values.iter().try_fold(empty.clone(), |all, value| {
-            let hash = blake3::hash(&postcard::to_allocvec(&(&self.key, value))?);
-            let part = |index: usize| u64::from_le_bytes(hash.as_bytes().as_chunks().0[index]);
-            let actor =
-                Actor { node: NodeId(part(0)), incarnation: Incarnation(part(1)), epoch: Epoch(0) };
-            let new = NewVersion::new(Dot { actor, counter: 1 }, Stamp(0));
-            let written = Written {
-                by: RequestId { client: ClientId(0), sequence: part(2) },
-                value: value.clone(),
-            };
-            Ok(all.merge(&versioning.put(&empty, &empty.context(), actor.node, new, written)))
-        })
+        Ok(Content::Plain(self.values.iter().cloned().collect()))
     }
 }

@@ -5,16 +5,18 @@
 
 mod line;
 mod reader;
+pub(crate) mod reconcile;
 
 pub(crate) use line::Bytes;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use dynamo_protocol::versions::{Object, Versioning};
+use dynamo_protocol::versions::Versioning;
 use dynamo_transport::scan::{MAX_BYTES, MAX_OBJECTS};
 use dynamo_udp::client::internal::{Horizons, called_by, scan_within};
 use dynamo_udp::client::{Bulk, Key, Span};
 use line::{Entry, Head, Line};
 use reader::Text;
+use reconcile::Content;
 use std::io::BufRead;
 
 pub(crate) struct Export {
@@ -134,9 +136,9 @@ impl Import {
         Import { file, versioning, first, lines: 0, keys: 0, is_open: false }
     }
 
-    /// Reads the next batch of objects, and returns it with a flag that says whether more follow.
-    /// At an invalid line, returns the objects before that line, and an error in place of the flag.
-    pub fn step(&mut self) -> (Vec<(Key, Object)>, Result<bool>) {
+    /// Reads the next batch of keys, and returns it with a flag that says whether more follow.
+    /// At an invalid line, returns the keys before that line, and an error in place of the flag.
+    pub fn step(&mut self) -> (Vec<(Key, Content)>, Result<bool>) {
         let (mut objects, mut bytes) = (Vec::new(), 0);
         for _ in 0..MAX_OBJECTS {
             match self.read(&mut objects).with_context(|| format!("line {}", self.lines + 1)) {
@@ -152,8 +154,8 @@ impl Import {
     }
 
     /// Reads one line, and returns its length. If the line is a key to import, appends the key and
-    /// its object to `objects`.
-    fn read(&mut self, objects: &mut Vec<(Key, Object)>) -> Result<usize> {
+    /// its content to `objects`.
+    fn read(&mut self, objects: &mut Vec<(Key, Content)>) -> Result<usize> {
         let (text, is_open) = (Text::read(&mut self.file)?, self.is_open);
         let incomplete = "the export ends early, and keys are missing";
         ensure!(!(text.length == 0 && is_open), incomplete);
@@ -173,7 +175,7 @@ impl Import {
                 if self.lines + 1 >= self.first
                     && let Line::Entry(entry) = line?
                 {
-                    objects.push((entry.key.clone(), entry.object(self.versioning)?));
+                    objects.push((entry.key.clone(), entry.content(self.versioning)?));
                 }
             }
         }

@@ -1,9 +1,9 @@
-//! `dynamo keys`, `dynamo export` and `dynamo import`.
+//! `dynamo keys` and `dynamo export`.
 
 use super::connect::{Contact, host};
 use super::get::escaped;
 use super::{fail, is_closed_output, say, tell};
-use crate::export::{Bytes, Export, Import};
+use crate::export::{Bytes, Export};
 use crate::{heed_interruptions, is_interrupted};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use dynamo_udp::client::internal::{Horizons, Host, scan_within};
@@ -11,7 +11,7 @@ use dynamo_udp::client::{Bulk, Key, Span};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::json;
 use std::fs::{File, TryLockError};
-use std::io::{BufRead, BufReader, Write as _};
+use std::io::{BufReader, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -65,35 +65,6 @@ pub(crate) struct ExportArgs {
     /// Export only the copies and hints of this node, such as those that a former member withholds
     #[arg(long, value_name = "ADDR", value_parser = host)]
     kept_by: Option<Host>,
-    /// Print the result as one JSON object
-    #[arg(long)]
-    json: bool,
-    #[command(flatten)]
-    contact: Contact,
-}
-
-/// Merge the keys of an export into a cluster: restore a backup, or move data.
-///
-/// An import merges and can be repeated. It does not undo a later write, or a delete whose
-/// tombstone still exists. All nodes must be up. If the cluster uses secrets, the import needs the
-/// members' secrets file. Other programs can create the file to import, with one line
-/// {"key":"k","values":["v"]} for each key.
-#[derive(clap::Args)]
-#[command(
-    alias = "restore",
-    after_help = "\
-Exit codes: 0 done, 1 a node refuses or does not answer, 64 bad usage or input.
-
-Examples:
-  dynamo import backup.jsonl
-  dynamo export - | dynamo import - --node 127.0.0.1:7405"
-)]
-pub(crate) struct ImportArgs {
-    /// The file; `-` is standard input
-    file: PathBuf,
-    /// Start at this line of the file, and skip the keys on earlier lines
-    #[arg(long, value_name = "LINE", default_value_t = 1)]
-    from_line: u64,
     /// Print the result as one JSON object
     #[arg(long)]
     json: bool,
@@ -201,59 +172,10 @@ fn open(path: &Path, export: &mut Export, cluster: &mut Bulk) -> Result<File> {
     Ok(file)
 }
 
-pub(crate) fn import(args: ImportArgs) -> Result<ExitCode> {
-    let name = args.file.display();
-    let file: Box<dyn BufRead> = match args.file == Path::new("-") {
-        true => Box::new(std::io::stdin().lock()),
-        false => Box::new(BufReader::new(
-            File::open(&args.file).with_context(|| format!("cannot read {name}"))?,
-        )),
-    };
-    let nodes = args.contact.find_among(&args.contact.nodes)?;
-    let (versioning, mut cluster) =
-        match args.contact.bulk(&nodes).and_then(|mut it| Ok((it.versioning()?, it))) {
-            Ok(found) => found,
-            Err(error) => return fail(&error, args.json),
-        };
-    let (mut import, progress) =
-        (Import::new(file, versioning, args.from_line), progress(&args.file)?);
-    loop {
-        let line = args.from_line.max(import.lines + 1);
-        let (objects, has_more) = import.step();
-        let merged =
-            if is_interrupted() { Err(anyhow!("interrupted")) } else { cluster.import(&objects) };
-        if let Err(error) = merged {
-            progress.finish_and_clear();
-            return fail(&anyhow!("{error:#}; go on with --from-line {line}"), args.json);
-        }
-        progress.inc(objects.len() as u64);
-        let keys = progress.position();
-        if !has_more
-            .map_err(|error| anyhow!("{name}, {error:#} (keys imported before it: {keys})"))?
-        {
-            break;
-        }
-    }
-    let keys = progress.position();
-    progress.finish_and_clear();
-    // Treat input without any line to import as an error. Otherwise `export - | import -` would
-    // look successful when the export has failed.
-    ensure!(
-        import.lines >= args.from_line.max(1),
-        "{name} has {} lines: nothing is imported",
-        import.lines
-    );
-    match args.json {
-        true => say(format_args!("{}\n", json!({ "keys": keys })))?,
-        false => tell(format_args!("keys imported: {keys}")),
-    }
-    Ok(ExitCode::SUCCESS)
-}
-
 /// Creates a progress bar that counts keys. Also catches Ctrl-C, so that the command stops after
 /// the current page of keys. If `file` is `-`, Ctrl-C still exits immediately, because a pipe could
 /// block.
-fn progress(file: &Path) -> Result<ProgressBar> {
+pub(super) fn progress(file: &Path) -> Result<ProgressBar> {
     if file != Path::new("-") {
         heed_interruptions()?;
     }

@@ -7,6 +7,7 @@ pub(super) mod bulk;
 pub(super) mod cluster;
 mod connect;
 pub(super) mod get;
+pub(super) mod import;
 mod levels;
 mod motion;
 pub(super) mod node;
