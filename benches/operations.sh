@@ -44,7 +44,7 @@ confine() {
 
 # Waits until a node answers. With exit code 2 it has answered, and the cluster is not whole.
 await() {
-  until "$dynamo" status --node "$(address "$1")" --timeout-ms 200 >/dev/null 2>&1 || (($? == 2)); do
+  until [[ $("$dynamo" status --node "$(address "$1")" --timeout-ms 200 --json 2>/dev/null) == *'"nodes":[{"answers":true'* ]]; do
     kill -0 "${process[$1]}" || { cat "n$1.log"; exit 1; }
   done
 }

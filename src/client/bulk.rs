@@ -7,6 +7,9 @@
 //! objects that await cleanup together with its hints. All members must answer under the same
 //! layout, because old owners drop their copies when a layout change ends.
 //!
+//! Up to W-1 members may be missing. A member that has lost a disk since the cluster was last whole
+//! counts as missing too, because its refill does not bring back the hints of that disk.
+//!
 //! A scan of many pages must end even if clients keep adding keys. So each member gives the scan a
 //! *horizon*, which marks the point at which the scan began, and omits newer records from the later
 //! pages. An older write can move into a new record, for example when a hint is delivered.
@@ -51,6 +54,8 @@ pub struct Bulk {
     /// Members that failed to return a complete page. Later requests of the scan do not wait for
     /// these members, unless too few other members answer.
     absent: BTreeSet<NodeId>,
+    /// The members that the last page counted as missing, because they have lost a disk.
+    lost: BTreeSet<NodeId>,
     missed: BTreeSet<String>,
     /// The members that have accepted an import request from this client. Any other member first
     /// gets an empty import (see `import_once`).
@@ -109,7 +114,7 @@ impl Bulk {
                     caller.keep_to(Some(membership.cluster()));
                     refuse_twin(&mut caller, node, &membership, &addresses)?;
                     let ring = Ring::new(membership.current());
-                    let (absent, missed, versioning) = Default::default();
+                    let (absent, lost, missed, versioning) = Default::default();
                     return Ok(Bulk {
                         caller,
                         timeout,
@@ -117,6 +122,7 @@ impl Bulk {
                         addresses,
                         ring,
                         absent,
+                        lost,
                         missed,
                         versioning,
                         reached: BTreeSet::new(),
@@ -167,7 +173,7 @@ impl Bulk {
     /// it.
     ///
     /// # Errors
-    /// Fails if W or more members do not answer or are still fetching lost data. If the cluster
+    /// Fails if W or more members do not answer, or have lost data and may still lack it. If the cluster
     /// buffers writes, one such member is enough to make the scan fail.
     pub fn scan(&mut self, span: &Span) -> Result<Copies> {
         self.scan_within(span, &mut Horizons::without(self.members().into_keys()))
@@ -180,11 +186,18 @@ impl Bulk {
         let (deadline, mut waits_for_all) = (Instant::now() + self.timeout, self.absent.is_empty());
         loop {
             let copies = self.scan_once(span, horizons)?;
-            let names = self.absent.iter().map(|node| self.name(*node)).collect::<Vec<_>>();
+            let mut names = self.absent.iter().map(|node| self.name(*node)).collect::<Vec<_>>();
             if let Some(copies) = copies {
                 self.missed.extend(names);
                 return Ok(copies);
             }
+            let lost = |node: &NodeId| {
+                format!(
+                    "and {} has lost a disk since the cluster was last seen whole",
+                    self.name(*node)
+                )
+            };
+            names.extend(self.lost.iter().map(lost));
             let has_changed = self.refresh();
             ensure!(
                 has_changed || !waits_for_all || Instant::now() < deadline,
@@ -233,7 +246,30 @@ impl Bulk {
             }
             self.absent.clone_from(&absent);
         }
-        Ok((absent.len() < holders.into()).then_some(copies))
+        // If all members have answered, the copies have every write that still exists.
+        self.lost = if absent.is_empty() { BTreeSet::new() } else { self.lost_disks()? };
+        Ok((absent.union(&self.lost).count() < holders.into()).then_some(copies))
+    }
+
+    /// Returns the members that are not absent, and do not confirm that they have lost no disk since
+    /// the cluster was last whole.
+    fn lost_disks(&mut self) -> Result<BTreeSet<NodeId>> {
+        let (nonce, mut lost) = (rand::random(), BTreeSet::from_iter(self.members().into_keys()));
+        lost.retain(|node| !self.absent.contains(node));
+        let examine = |node: &NodeId| (*node, Frame::Examine { nonce, digests: Digests::Layout });
+        for (node, answer) in self.ask(nonce, lost.iter().map(examine).collect())? {
+            if matches!(answer, Frame::Examined { status, .. } if !status.has_lost_disk()) {
+                lost.remove(&node);
+            }
+        }
+        Ok(lost)
+    }
+
+    /// Tells `nodes` that the cluster has just been seen whole.
+    pub(super) fn report_whole(&mut self, nodes: &[NodeId]) -> Result<()> {
+        let (nonce, members) = (rand::random(), self.members());
+        let known = nodes.iter().filter(|node| members.contains_key(node));
+        self.ask(nonce, known.map(|node| (*node, Frame::SeenWhole { nonce })).collect()).map(drop)
     }
 
     /// Sends `scan` to every member, and returns the page of each member that answers. Asks a
@@ -342,7 +378,10 @@ impl Bulk {
                 (repeat, patience) = (Instant::now() + patience, patience * 2);
             }
             if let Some((from, frame)) = self.caller.receive(repeat.min(deadline))?
-                && matches!(frame, Frame::Scanned { nonce, .. } | Frame::Obeyed { nonce, .. } if nonce == asked)
+                && let Frame::Scanned { nonce, .. }
+                | Frame::Obeyed { nonce, .. }
+                | Frame::Examined { nonce, .. } = frame
+                && nonce == asked
                 && let Some(&node) = open.keys().find(|node| members[node].contains(&from))
             {
                 open.remove(&node);

@@ -86,6 +86,11 @@ pub fn ask_pages(bulk: &mut Bulk, requests: BTreeMap<NodeId, Scan>) -> BTreeMap<
     bulk.ask_pages(requests).unwrap_or_default()
 }
 
+/// Tells `nodes` that the cluster has just been seen whole, and ignores a failure.
+pub fn report_whole(bulk: &mut Bulk, nodes: &[NodeId]) {
+    _ = bulk.report_whole(nodes);
+}
+
 /// Returns the addresses at which `bulk` contacts the members. They distinguish a cluster that was
 /// restored from a backup from its original, whereas the addresses in the layout are the same in
 /// both.

@@ -156,6 +156,11 @@ pub enum Frame {
         refill: RefillId,
         after: Option<Key>,
     },
+    /// Tells a node that has reported [`LOST_DISK`](crate::status::LOST_DISK) that the sender has
+    /// just seen the cluster whole. The answer is [`Frame::Obeyed`].
+    SeenWhole {
+        nonce: u64,
+    },
 }
 
 /// A short form of a `RefillPage` message: the page's objects are replaced by the last key and a

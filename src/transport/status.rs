@@ -39,6 +39,10 @@ impl Status {
         self.counters.contains_key(DISK_FULL)
     }
 
+    pub fn has_lost_disk(&self) -> bool {
+        self.counters.contains_key(LOST_DISK)
+    }
+
     /// Whether the node reaches too few nodes for its quorums.
     pub fn is_cut_off(&self) -> bool {
         self.counters.contains_key(CUT_OFF)
@@ -95,6 +99,10 @@ impl Status {
 /// The name of a counter that appears in a node's status while its disk is full and it refuses
 /// puts.
 pub const DISK_FULL: &str = "disk-full";
+
+/// The name of a counter that appears in a node's status if the node has lost a disk, which may have
+/// held hints, and the cluster is not known to have been whole since.
+pub const LOST_DISK: &str = "lost-disk";
 
 /// The name of a counter that appears in a node's status while it reaches too few nodes for its
 /// quorums.

@@ -263,6 +263,28 @@ fn a_scan_does_without_one_node_and_not_without_w() {
 }
 
 #[test]
+fn a_scan_counts_a_lost_disk_as_missing_until_the_cluster_was_seen_whole() {
+    let mut cluster = filled(4);
+    cluster.kill(2);
+    fs::remove_dir_all(&cluster.configs[2].data).unwrap();
+    cluster.restart(2);
+    wait_until("the refill", || !cluster.status(2).refilling);
+    cluster.stop(2);
+    cluster.restart(2);
+    assert_eq!(cluster.succeeds("keys").lines().count(), KEYS);
+    cluster.stop(3);
+    let said = cluster.exits(1, "keys --timeout-ms 500");
+    assert!(said.contains("n3 and n2 has lost a disk"), "{said}");
+
+    cluster.restart(3);
+    cluster.succeeds("status --wait 60");
+    cluster.stop(2);
+    cluster.restart(2);
+    cluster.stop(3);
+    assert!(cluster.succeeds("keys --timeout-ms 1500").contains("read without n3"));
+}
+
+#[test]
 fn a_scan_needs_all_nodes_if_writes_are_buffered() {
     let settings = Settings { durability: DurabilityMode::OneDurable, ..Settings::new(3, 2, 2) };
     let mut cluster = Cluster::start_with(3, settings);

@@ -66,8 +66,8 @@ fn a_key_whose_owners_are_down_is_in_doubt_and_can_be_set() {
     let mut client = cluster.client(1 - owner);
     wait_until("a doubt", || client.get(&key).unwrap().is_in_doubt());
     assert!(client.get_cart(&key, Merge::Union).unwrap().is_in_doubt());
-    assert!(cluster.exits(1, "get old").contains("no owner of the key answered"));
-    assert!(cluster.exits(1, "get old --json").contains("\"in-doubt\":true"));
+    assert!(cluster.exits(3, "get old").contains("no owner of the key answered"));
+    assert!(cluster.exits(3, "get old --json").contains("\"in-doubt\":true"));
     let (_gateway, address) = gateway(&cluster, "");
     let mut line = Line::to(address);
     for verb in ["GET", "MGET", "EXISTS", "TYPE", "DEL", "DYNAMO.GET"] {

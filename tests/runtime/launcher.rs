@@ -439,3 +439,18 @@ fn a_put_after_a_restore_survives_an_import() {
     run(&user, &["import", export.to_str().unwrap()]);
     assert!(user.values("k").contains(&"4".into()));
 }
+
+#[test]
+fn exit_codes_tell_a_missing_key_from_a_failure_and_one_node_from_the_cluster() {
+    let mut cluster = crate::support::Cluster::start(3, 3, 2, 2);
+    let status = format!("status --timeout-ms 500 --node {}", cluster.address(0));
+    cluster.succeeds("status --wait 60");
+    cluster.succeeds(&status);
+    cluster.exits(1, "get missing");
+    cluster.stop(2);
+    assert!(cluster.exits(1, &status).contains("no answer"));
+    cluster.stop(1);
+    cluster.exits(3, "get missing");
+    cluster.stop(0);
+    cluster.exits(3, "get missing --timeout-ms 100");
+}

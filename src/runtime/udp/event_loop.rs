@@ -9,6 +9,7 @@ use super::recording::{self, RecordedDisk};
 use super::socket::Socket;
 use super::start;
 use super::stop::Stopper;
+use crate::lost_disk::LostDisk;
 use dynamo_client::wire::now_us;
 use dynamo_client::wire::socket::Received;
 use dynamo_protocol::config::Config;
@@ -53,6 +54,7 @@ pub struct UdpServer {
     stopper: Stopper,
     probe: Probe,
     gather: Gather,
+    lost_disk: LostDisk,
     /// Resolves the members' host names. `None` if the configuration has no host names.
     hosts: Option<Hosts>,
     /// Whether the socket may hold datagrams that were not read yet.
@@ -104,6 +106,7 @@ fn server_of(
         Server::new(about, started, Xoshiro256PlusPlus::from_seed(rand::random()), now);
     server.store_id = Some(server.node().store().log().last().life.store());
     server.is_restored = server.node().store().is_older;
+    server.has_lost_disk = LostDisk::read(&config.data).is_set;
     let damaged = server.node().store().damaged_records;
     if damaged > 0 {
         server.counters_mut().add("damaged-records", damaged);
@@ -208,6 +211,7 @@ impl UdpServer {
             clock,
             probe: Probe::new(waker.clone()),
             gather: Gather::new(),
+            lost_disk: LostDisk::read(&config.data),
             hosts: None,
             stopper: Stopper { stopped: Arc::default(), waker },
             readable: true,
@@ -392,6 +396,7 @@ impl Driver for UdpServer {
     }
 
     fn commit(&mut self) -> Result<Commit, NodeError> {
+        self.lost_disk.keep(self.server.has_lost_disk)?;
         let records = self.server.node_mut().store_mut().commit()?;
         if records > 0 {
             self.server.counters_mut().count("commits");

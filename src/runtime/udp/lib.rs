@@ -38,6 +38,7 @@ pub mod journal;
 #[doc(hidden)]
 pub mod local;
 mod lock;
+mod lost_disk;
 mod memory;
 mod migrate;
 mod probe;

@@ -19,6 +19,7 @@ use super::disk::{Disk, DiskError};
 pub use super::recording::RecordedDisk;
 use super::{founding, recording};
 use crate::journal::recorder::Recorder;
+use crate::lost_disk::LostDisk;
 use anyhow::{Error, Result, anyhow, bail, ensure};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Effect, Effects, Ignored, Input, Note, Start};
@@ -117,6 +118,9 @@ fn attempt(
     let effects = node.handle(Input::Start(start));
     if effects.0.contains(&Effect::Note(Note::Ignored(Ignored::BadStart))) {
         return Err(wrong_folder(config, protocol, &node));
+    }
+    if matches!(start, Start::Amnesia { .. } | Start::Restored { .. }) {
+        LostDisk::read(&config.data).keep(true)?;
     }
     node.store_mut().commit()?;
     node.store_mut().flush()?;

@@ -216,6 +216,7 @@ impl Endpoint {
                 | Frame::Ping { .. }
                 | Frame::Examine { .. }
                 | Frame::Scan { .. }
+                | Frame::SeenWhole { .. }
                 | Frame::Reply { .. }
                 | Frame::Pong { .. }
                 | Frame::Examined { .. }

@@ -155,6 +155,11 @@ impl Server {
                 let result = self.import(view, objects);
                 self.send_to(address, &Frame::Obeyed { nonce, result });
             }
+            Frame::SeenWhole { nonce } => {
+                // A node that refills may have lost another disk since the sender has looked.
+                self.has_lost_disk &= self.node.is_refilling();
+                self.send_to(address, &Frame::Obeyed { nonce, result: Ok(()) });
+            }
             Frame::Reply { .. }
             | Frame::Examined { .. }
             | Frame::Scanned { .. }

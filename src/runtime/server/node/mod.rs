@@ -156,6 +156,10 @@ pub struct Server<S: ?Sized = dyn Store> {
     /// Whether this process has started on a backup or on a repaired store. Such a node may assume
     /// its layout even if it has no keys (`founders.rs`).
     pub is_restored: bool,
+    /// Whether this node has lost a disk since the cluster was last seen whole. A refill does not
+    /// bring back that disk's hints, so some writes may be on fewer than W nodes. The driver keeps
+    /// this flag across restarts.
+    pub has_lost_disk: bool,
     /// The random id of the node's store, reported as `STORE_ID` in status answers.
     pub store_id: Option<u64>,
     cluster_name: Option<String>,
@@ -233,6 +237,7 @@ impl<S: Store> Server<S> {
             ambient: None,
             is_faulty: false,
             is_restored: false,
+            has_lost_disk: false,
             store_id: None,
             cluster_name: None,
             examined: Examined::default(),

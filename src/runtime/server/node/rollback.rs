@@ -60,6 +60,7 @@ impl Server {
     pub(super) fn tell_old_disk(&mut self) {
         // The core has dropped all pending client requests, as in a crash, so stop counting them.
         self.admission.end_all();
+        self.has_lost_disk = true;
         if !self.config.settings().reap {
             tracing::warn!(
                 "the data of {} is a restored copy, or new in place of a lost one: another node knows that {0} has answered for more. It keeps its \

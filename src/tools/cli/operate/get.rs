@@ -20,6 +20,9 @@ use std::process::ExitCode;
 /// is written in that case.
 const CONFLICT: u8 = 2;
 
+/// The exit code of a get that has failed, so that the key may or may not have a value.
+const FAILED: u8 = 3;
+
 /// Read a key.
 ///
 /// If standard output is a file or a pipe, the value is written byte for byte. A terminal shows one
@@ -34,8 +37,8 @@ const CONFLICT: u8 = 2;
 /// run in the same shell or script. Commands that run concurrently each need their own file.
 #[derive(clap::Args)]
 #[command(after_help = "\
-Exit codes: 0 found, 1 no value or no quorum, 2 a file or a pipe got nothing because of siblings, 64 bad \
-usage or input.
+Exit codes: 0 found, 1 the key has no value, 2 a file or a pipe got nothing because of siblings, 3 the get \
+has failed, 64 bad usage or input.
 
 Examples:
   dynamo get cart
@@ -66,7 +69,7 @@ pub(crate) fn run(args: GetArgs) -> Result<ExitCode> {
     client.set_read_level(&args.level);
     let read = match args.connect.get(&mut client, &key) {
         Ok(read) => read,
-        Err(error) => return fail(&error, args.connect.json),
+        Err(error) => return fail(&error, args.connect.json).map(|_| FAILED.into()),
     };
     let is_readable = args.connect.json || args.into.is_some() || std::io::stdout().is_terminal();
     if let Read::Found { siblings, .. } = &read
@@ -95,8 +98,11 @@ pub(crate) fn run(args: GetArgs) -> Result<ExitCode> {
         contexts.forget();
     }
     printed?;
-    let found = matches!(read, Read::Found { .. });
-    Ok(if found { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(match read {
+        Read::Found { .. } => ExitCode::SUCCESS,
+        Read::NotFound { .. } if !read.is_in_doubt() => ExitCode::FAILURE,
+        _ => FAILED.into(),
+    })
 }
 
 /// Creates the folder for `--into`. Fails if the folder already contains files, because those would

@@ -53,15 +53,15 @@ const AT_ONCE: usize = 64;
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 the cluster is whole, 1 a node does not answer, 2 all answer but the cluster is not whole, 64 bad
-usage or input. If --node leaves members out, 0 only says that the named nodes show no fault.
+usage or input.
 
 Examples:
   dynamo status
   dynamo status --wait 600
   dynamo status --node 127.0.0.1:7400,127.0.0.1:7401 --deep")]
 pub(crate) struct StatusArgs {
-    /// The nodes to ask [default: all members, as reported by a node in DYNAMO_NODES or a node of
-    /// `dynamo cluster`]
+    /// Nodes to ask first. The command also asks all members that they report [default: the nodes
+    /// in DYNAMO_NODES, or those of `dynamo cluster`]
     #[arg(
         long = "node",
         value_name = "ADDR",
@@ -94,6 +94,9 @@ pub(crate) fn run(args: StatusArgs) -> Result<ExitCode> {
     let (survey, unresolved) = survey(&args, &names)?;
     names.warnings().into_iter().for_each(tell);
     let (mut reasons, is_whole) = (survey.reasons(), survey.is_whole() && unresolved.is_empty());
+    if is_whole {
+        report_whole(&args, &survey);
+    }
     reasons.extend(unresolved.iter().map(|host| format!("{host} does not answer")));
     let asked = survey.nodes.iter().map(|(node, status)| (node.to_string(), status.as_ref()));
     let rows = Vec::from_iter(asked.chain(unresolved.iter().map(|host| (host.to_string(), None))));
@@ -124,13 +127,14 @@ pub(crate) fn run(args: StatusArgs) -> Result<ExitCode> {
     }
     Ok(match survey.all_answer() && unresolved.is_empty() {
         false => ExitCode::FAILURE,
-        true if is_whole || (is_partial && args.asks_named_nodes()) => ExitCode::SUCCESS,
+        true if is_whole => ExitCode::SUCCESS,
         true => NOT_WHOLE.into(),
     })
 }
 
 impl StatusArgs {
-    fn asks_named_nodes(&self) -> bool {
+    /// Whether the result includes each node of `--node`, even if it is no member or does not answer.
+    fn shows_named_nodes(&self) -> bool {
         !self.nodes.is_empty() && self.wait.is_none()
     }
 
@@ -198,7 +202,7 @@ fn survey(args: &StatusArgs, names: &Names) -> Result<(Survey, Vec<Host>)> {
             Err(error) if Instant::now() >= end => return Err(error),
             Err(_) => survey.add(targets.nodes.iter().map(|node| (*node, None)).collect()),
         }
-        if survey.is_complete() && !args.asks_named_nodes() {
+        if survey.is_complete() && !args.shows_named_nodes() {
             targets.unresolved.clear();
         }
         rounds += 1;
@@ -227,14 +231,30 @@ fn compare(
     bulk: Option<Bulk>,
     until: Instant,
 ) -> Option<Bulk> {
-    let mut bulk = bulk.or_else(|| {
-        let cluster = survey.nodes.iter().find_map(|(_, status)| Cluster::of(status.as_ref()?))?;
-        let nodes = Vec::from_iter(survey.nodes.iter().map(|(node, _)| *node));
-        internal::bulk(Some(cluster.id), &nodes, args.sealing.secrets.as_ref(), args.timeout).ok()
-    })?;
+    let mut bulk = bulk.or_else(|| connect(args, survey))?;
     let mut ask = |requests| internal::ask_pages(&mut bulk, requests);
     while compare_keys(survey, args.deep, &mut ask)? && Instant::now() < until {}
     Some(bulk)
+}
+
+/// Connects to all members of the cluster whose nodes have answered in `survey`.
+fn connect(args: &StatusArgs, survey: &Survey) -> Option<Bulk> {
+    let cluster = survey.nodes.iter().find_map(|(_, status)| Cluster::of(status.as_ref()?))?;
+    let nodes = Vec::from_iter(survey.nodes.iter().map(|(node, _)| *node));
+    internal::bulk(Some(cluster.id), &nodes, args.sealing.secrets.as_ref(), args.timeout).ok()
+}
+
+/// Tells each member that remembers a lost disk that the cluster is whole again. Exports then no
+/// longer count that member as missing. A failure only leaves the exports more careful.
+fn report_whole(args: &StatusArgs, survey: &Survey) {
+    let answers = survey.nodes.iter().filter_map(|(_, status)| status.as_ref());
+    let lost = answers.filter(|status| status.has_lost_disk());
+    let lost = Vec::from_iter(lost.filter_map(|status| Some(status.members.as_ref()?.me.id)));
+    if !lost.is_empty()
+        && let Some(mut bulk) = connect(args, survey)
+    {
+        internal::report_whole(&mut bulk, &lost);
+    }
 }
 
 /// Fetches the status of all `nodes` in parallel. The answers are then close in time, so few puts
@@ -268,23 +288,26 @@ fn default_nodes() -> Result<Vec<Host>> {
     known.collect()
 }
 
-/// Returns the nodes to poll. Normally these are all members of the cluster, as a given node
-/// reports them. They are just the given nodes if the user named them with `--node` and without
-/// `--wait`, or if none of them answers.
+/// Returns the nodes to poll: all members of the cluster, as a given node reports them. The given
+/// nodes come first if the result must show them, or if none of them answers.
 fn nodes_to_ask(args: &StatusArgs, names: &Names) -> Result<Targets> {
-    if !args.asks_named_nodes() {
-        let are_all_known = args.wanted.await_names(names);
-        let mut found = members(args, &given(args, names)?.nodes)?;
-        if found.is_none() && !are_all_known {
-            names.wait(Duration::MAX);
-            found = members(args, &given(args, names)?.nodes)?;
-        }
-        if let Some(nodes) = found {
-            return Ok(Targets { nodes, unresolved: Vec::new() });
+    let are_all_known = args.wanted.await_names(names);
+    let mut found = members(args, &given(args, names)?.nodes)?;
+    if found.is_none() && !are_all_known {
+        names.wait(Duration::MAX);
+        found = members(args, &given(args, names)?.nodes)?;
+    }
+    let mut targets = Targets::default();
+    if found.is_none() || args.shows_named_nodes() {
+        names.wait(Duration::MAX);
+        targets = given(args, names)?;
+    }
+    for member in found.into_iter().flatten() {
+        if !targets.nodes.contains(&member) {
+            targets.nodes.push(member);
         }
     }
-    names.wait(Duration::MAX);
-    given(args, names)
+    Ok(targets)
 }
 
 fn given(args: &StatusArgs, names: &Names) -> Result<Targets> {

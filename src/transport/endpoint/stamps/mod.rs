@@ -136,6 +136,7 @@ fn purpose(frame: &Frame) -> Purpose {
         | Frame::Ping { .. }
         | Frame::Command { .. }
         | Frame::Scan { .. }
+        | Frame::SeenWhole { .. }
         | Frame::Import { .. } => Purpose::OtherCall,
         Frame::Reply { .. } | Frame::Pong { .. } | Frame::Obeyed { .. } | Frame::Scanned { .. } => {
             Purpose::Answer
