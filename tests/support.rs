@@ -68,3 +68,15 @@ pub(crate) fn file(name: &str, text: &str) -> PathBuf {
 pub(crate) fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
+
+/// Opens a pseudo-terminal, and returns its master and its slave side.
+pub(crate) fn terminal() -> (std::fs::File, std::fs::File) {
+    use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
+    let outer = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).unwrap();
+    grantpt(&outer).unwrap();
+    unlockpt(&outer).unwrap();
+    let name = ptsname(&outer, Vec::new()).unwrap();
+    let inner =
+        std::fs::File::options().read(true).write(true).open(name.to_str().unwrap()).unwrap();
+    (std::fs::File::from(outer), inner)
+}

@@ -2,8 +2,7 @@
 
 use super::page::{Shown, blocks};
 use super::root;
-use crate::support::wait_until;
-use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
+use crate::support::{terminal, wait_until};
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
 use std::net::UdpSocket;
@@ -151,16 +150,6 @@ fn command(program: &str, all: &Path, port: u16) -> Command {
     command.env("DYNAMO_NODES", nodes.collect::<Vec<_>>().join(","));
     command.env("HOME", all).env("TMPDIR", all).env("NO_COLOR", "1").env_remove("XDG_STATE_HOME");
     command
-}
-
-/// Opens a pseudo-terminal, and returns its master and its slave side.
-fn terminal() -> (File, File) {
-    let outer = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).unwrap();
-    grantpt(&outer).unwrap();
-    unlockpt(&outer).unwrap();
-    let name = ptsname(&outer, Vec::new()).unwrap();
-    let inner = File::options().read(true).write(true).open(name.to_str().unwrap()).unwrap();
-    (File::from(outer), inner)
 }
 
 /// Returns the first of ten consecutive free ports. The ports have four digits, so that printed

@@ -1,9 +1,9 @@
 //! Runs `dynamo cluster`, `get`, `put` and `delete` as a user does.
 
+use crate::support::terminal;
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::fs::{self, File};
-use std::io::{BufRead, BufReader, Read, Write};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
@@ -54,6 +54,11 @@ impl User {
 
     fn run(&self, arguments: &[&str]) -> (Option<i32>, String) {
         text(&self.command(arguments).output().unwrap())
+    }
+
+    /// Runs a command whose standard output is `terminal`. Returns its exit code and standard error.
+    fn run_on(&self, (_, terminal): &(File, File), arguments: &[&str]) -> (Option<i32>, String) {
+        text(&self.command(arguments).stdout(terminal.try_clone().unwrap()).output().unwrap())
     }
 
     /// All siblings of a key, sorted.
@@ -190,14 +195,16 @@ fn a_session_at_the_terminal() {
     let mut user = User::new();
     user.start(&["--nodes", "3"]);
 
-    assert_eq!(user.run(&["get", "cart"]), (Some(1), "not found\n".into()));
-    assert_eq!(user.run(&["put", "cart", "apples"]), (Some(0), "stored\n".into()));
+    let tty = terminal();
+    assert_eq!(user.run_on(&tty, &["get", "cart"]), (Some(1), "not found\n".into()));
+    assert_eq!(user.run_on(&tty, &["put", "cart", "apples"]), (Some(0), "stored\n".into()));
     assert_eq!(contexts(user.folder.path()), 0, "a stored put uses the context up");
-    let (code, said) = user.run(&["put", "cart", "pears"]);
+    let (code, said) = user.run_on(&tty, &["put", "cart", "pears"]);
     assert_eq!(code, Some(0));
     assert!(said.contains("blind"), "{said}");
     assert_eq!(user.values("cart"), ["apples", "pears"]);
-    assert_eq!(user.run(&["put", "cart", "both"]), (Some(0), "stored\n".into()));
+    user.run_on(&tty, &["get", "cart"]);
+    assert_eq!(user.run_on(&tty, &["put", "cart", "both"]), (Some(0), "stored\n".into()));
     assert_eq!(user.run(&["get", "cart"]), (Some(0), "both".into()));
 
     // Another cluster cannot start on these ports.
@@ -287,44 +294,52 @@ fn a_value_comes_back_byte_for_byte() {
     let file = user.folder.path().join("value");
     let large = (0..200_000_u64).map(|i| (i * i / 251) as u8).collect();
     for value in [bytes.clone(), Vec::new(), b"a\\b\n".into(), large] {
-        user.command(&["get", "photo", "--json"]).output().unwrap();
         fs::write(&file, &value).unwrap();
-        let stored = user.command(&["put", "photo", "--file"]).arg(&file).output().unwrap();
+        let stored =
+            user.command(&["put", "photo", "--replace", "--file"]).arg(&file).output().unwrap();
         assert_eq!(text(&stored), (Some(0), "stored\n".into()));
         // Copy a value by piping the output of a get into a put.
-        let copy = user.shell(
-            "\"$0\" get copy --json > /dev/null 2>&1
-            \"$0\" get photo | \"$0\" put copy - 2>&1 && \"$0\" get copy",
-        );
+        let copy =
+            user.shell(r#""$0" get photo | "$0" put copy - --replace 2>&1 && "$0" get copy"#);
         let copy = copy.wait_with_output().unwrap().stdout;
         let first_line = copy.iter().position(|byte| *byte == b'\n').unwrap();
         assert!(copy[first_line + 1..] == value, "{}", copy.len());
     }
     // Pass the value as a command-line argument. Leave out its first byte, because an argument
     // cannot contain a zero byte.
-    user.command(&["get", "photo"]).output().unwrap();
     let argument = OsStr::from_bytes(&bytes[1..]);
-    assert!(user.command(&["put", "photo"]).arg(argument).output().unwrap().status.success());
+    assert!(
+        user.command(&["put", "photo", "--replace"])
+            .arg(argument)
+            .output()
+            .unwrap()
+            .status
+            .success()
+    );
     assert_eq!(user.command(&["get", "photo"]).output().unwrap().stdout, bytes[1..]);
 }
 
-/// Two shell scripts run one after the other. A put in the second script must not replace a value
-/// that only the first script has read.
 #[test]
-fn a_script_does_not_replace_what_another_one_has_read() {
+fn a_put_replaces_only_what_its_own_terminal_has_shown() {
     let mut user = User::new();
     user.start(&["--nodes", "3"]);
-    user.run(&["put", "cart", "apples"]);
-    let run = |script: &str| user.shell(script).wait_with_output().unwrap().stdout;
-    assert_eq!(run("\"$0\" get cart; true"), b"apples");
-    let said = run("\"$0\" put cart pears 2>&1; true");
-    assert!(String::from_utf8_lossy(&said).contains("blind"), "{said:?}");
-    assert_eq!(user.values("cart"), ["apples", "pears"]);
-    // If a script's latest get failed, its next put must replace nothing. The context of an
-    // earlier, successful get must not be used.
-    let script = "\"$0\" get cart --json; \"$0\" get cart; \"$0\" put cart plums 2>&1; true";
-    run(script);
-    assert_eq!(user.values("cart"), ["apples", "pears", "plums"]);
+    let (mine, other) = (terminal(), terminal());
+    user.run(&["put", "cart", "old"]);
+    user.run(&["get", "cart"]);
+    assert_eq!(contexts(user.folder.path()), 0, "a get into a pipe saves nothing");
+    user.run_on(&mine, &["get", "cart"]);
+    let (_, said) = user.run(&["put", "cart", "script"]);
+    assert!(said.contains("blind") && said.contains("--context FILE"), "{said}");
+    assert!(user.run_on(&other, &["put", "cart", "other"]).1.contains("blind"));
+    user.run_on(&other, &["get", "cart"]);
+    assert_eq!(user.run_on(&mine, &["put", "cart", "new"]), (Some(0), "stored\n".into()));
+    assert_eq!(user.values("cart"), ["new", "other", "script"]);
+
+    let (code, said) = user.run_on(&other, &["delete", "cart"]);
+    assert!(code == Some(1) && said.contains("your last get has not shown"), "{said}");
+    user.run_on(&other, &["get", "cart"]);
+    assert_eq!(user.run_on(&other, &["delete", "cart"]), (Some(0), "stored\n".into()));
+    assert_eq!(user.run(&["get", "cart"]).0, Some(1));
 }
 
 #[test]
@@ -338,55 +353,49 @@ fn a_pipe_gets_one_value_or_none() {
     let (_, said) = text(&output);
     assert!(said.contains("2 siblings") && said.contains("--into FOLDER or --json"), "{said}");
     assert!(said.contains("  apples\n") && said.contains("  pears\\n\n"), "{said}");
-    // The get found siblings, and wrote no value to standard output. So the next put must have no
-    // context (be blind), and must replace nothing.
     assert!(user.run(&["put", "cart", "plums"]).1.contains("blind"));
 
-    let folder = user.folder.path().join("versions");
+    let (folder, seen) = (user.folder.path().join("versions"), user.folder.path().join("seen"));
+    let seen = seen.to_str().unwrap();
     let into = |user: &User| {
-        text(&user.command(&["get", "cart", "--into"]).arg(&folder).output().unwrap())
+        text(
+            &user
+                .command(&["get", "cart", "--context", seen, "--into"])
+                .arg(&folder)
+                .output()
+                .unwrap(),
+        )
     };
     assert_eq!(into(&user).0, Some(0));
     let files = ["1", "2", "3"].map(|name| fs::read_to_string(folder.join(name)).unwrap());
     assert_eq!(BTreeSet::from(files), ["apples", "pears\n", "plums"].map(String::from).into());
     let (code, said) = into(&user);
     assert!(code == Some(64) && said.contains("is not empty; name a new folder"), "{said}");
-    let mut chosen = user.command(&["put", "cart", "--file"]);
+    let mut chosen = user.command(&["put", "cart", "--context", seen, "--file"]);
     let chosen = chosen.arg(folder.join("2")).output().unwrap();
     assert_eq!(text(&chosen), (Some(0), "stored\n".into()));
     assert_eq!(user.values("cart").len(), 1);
 }
 
 #[test]
-fn a_put_replaces_only_what_its_own_script_has_read() {
+fn a_write_with_a_named_context_replaces_only_what_that_get_has_read() {
     let mut user = User::new();
     user.start(&["--nodes", "3"]);
+    let seen = user.folder.path().join("seen");
+    let with_context =
+        |words: &[&str]| user.run(&[words, &["--context", seen.to_str().unwrap()]].concat());
     user.run(&["put", "cart", "old"]);
-    // The script runs its last command with `exec`, because many shells do that automatically.
-    let script =
-        r#"cart=$("$0" get cart | cat); echo; read go; exec "$0" put cart "$cart, new" 2>&1"#;
-    let mut writer = user.shell(script);
-    let mut said = BufReader::new(writer.stdout.take().unwrap());
-    said.read_line(&mut String::new()).unwrap();
+    with_context(&["get", "cart"]);
+    user.run(&["put", "cart", "other"]);
+    assert_eq!(with_context(&["put", "cart", "new"]), (Some(0), "stored\n".into()));
+    assert_eq!(user.values("cart"), ["new", "other"]);
 
-    // This put does not come from the script `writer`, so it must not use the context that `writer`
-    // has read.
-    let (_, other) = user.run(&["put", "cart", "other"]);
-    assert!(other.contains("blind"), "{other}");
-    // Meanwhile another script reads the key. The writer script must not use the context of that
-    // get.
-    let monitor = user.shell("\"$0\" get cart --json; true").wait_with_output().unwrap();
-    assert!(String::from_utf8(monitor.stdout).unwrap().contains("other"));
-    writer.stdin.take().unwrap().write_all(b"go\n").unwrap();
-    let mut stored = String::new();
-    said.read_to_string(&mut stored).unwrap();
-    assert_eq!((writer.wait().unwrap().code(), stored), (Some(0), "stored\n".into()));
-    assert_eq!(user.values("cart"), ["old, new", "other"]);
-
-    // When a script exits, its parent process inherits the context of the script's last get.
-    user.shell("\"$0\" get cart --json; true").wait_with_output().unwrap();
-    assert_eq!(user.run(&["put", "cart", "both"]), (Some(0), "stored\n".into()));
-    assert_eq!(user.values("cart"), ["both"]);
+    // This get outputs nothing because of the siblings, so it must also discard the earlier context.
+    with_context(&["get", "cart", "--json"]);
+    assert_eq!(with_context(&["get", "cart"]).0, Some(2));
+    assert_eq!(with_context(&["delete", "cart"]).0, Some(1));
+    assert!(with_context(&["put", "cart", "third"]).1.contains("blind"));
+    assert_eq!(user.values("cart"), ["new", "other", "third"]);
 }
 
 #[test]

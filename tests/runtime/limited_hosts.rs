@@ -1,4 +1,4 @@
-//! Tests `dynamo` on machines that lack something, such as disk space or `/proc`. Each test creates
+//! Tests `dynamo` on machines that lack something, such as disk space. Each test creates
 //! that situation in its own mount namespace.
 
 use std::process::{Command, Output};
@@ -27,22 +27,4 @@ fn installed_unshare_torture_is_inconclusive_if_the_disk_takes_no_put() {
     let said = String::from_utf8_lossy(&output.stderr);
     assert!(said.contains("no put was acknowledged"), "{output:?}");
     assert_eq!(output.status.code(), Some(2));
-}
-
-#[test]
-#[ignore = "needs user namespaces and Linux 6.13"]
-fn installed_unshare_without_proc_a_put_replaces_only_what_its_script_has_read() {
-    let output = unshared(
-        r#""$DYNAMO" cluster --nodes 3 >log 2>&1 &
-        trap "kill $!" EXIT
-        "$DYNAMO" status --wait 60 >&2
-        mount -t tmpfs none /proc
-        "$DYNAMO" put k read >&2
-        old=$("$DYNAMO" get k | cat)
-        bash -c '"$DYNAMO" put k blind; true' >&2
-        "$DYNAMO" get k --no-context 2>&1 | grep "^ " | sort | xargs
-        "$DYNAMO" put k new >&2
-        "$DYNAMO" get k 2>&1 | grep "^ " | sort | xargs"#,
-    );
-    assert_eq!(String::from_utf8_lossy(&output.stdout), "blind read\nblind new\n", "{output:?}");
 }

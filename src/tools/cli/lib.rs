@@ -50,7 +50,7 @@ use std::ffi::OsString;
 use std::fmt::Display;
 use std::fs;
 use std::io::{ErrorKind, Write as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -247,6 +247,15 @@ fn tell(text: impl Display) {
 
 fn write(file: &Path, content: impl AsRef<[u8]>) -> anyhow::Result<()> {
     fs::write(file, content).with_context(|| format!("cannot write {}", file.display()))
+}
+
+/// Returns this program's folder within the user's folder that the XDG `variable` names. Without the
+/// variable, the user's folder is `default` in the home folder.
+fn user_folder(variable: &str, default: &str) -> Option<PathBuf> {
+    let absolute =
+        |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
+    let folder = absolute(variable).or_else(|| Some(absolute("HOME")?.join(default)))?;
+    Some(folder.join("dynamo"))
 }
 
 /// Prints an error that came from a cluster or node, and returns exit code 1. Do not use this for

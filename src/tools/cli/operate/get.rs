@@ -29,12 +29,11 @@ const FAILED: u8 = 3;
 /// line per sibling, with control characters escaped.
 ///
 /// Several siblings are a conflict: writers did not know of each other's values. On a terminal, or
-/// with --into or --json, the command outputs all siblings, and the next put replaces them all.
-/// Otherwise, with a file or a pipe, a conflict outputs nothing, and the next put replaces nothing.
+/// with --into or --json, the command outputs all siblings. Otherwise a conflict outputs nothing.
 ///
-/// The read's context is saved for the calling shell or script until its next put of the key. Other
-/// terminals and scripts do not use that context. Use --context FILE if the get and the put do not
-/// run in the same shell or script. Commands that run concurrently each need their own file.
+/// The read's context tells a later put which values to replace. On a terminal, it is saved for the
+/// next write of the key in that terminal. A script gives the get and the put the same --context
+/// FILE. Commands that run concurrently each need their own file.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 found, 1 the key has no value, 2 a file or a pipe got nothing because of siblings, 3 the get \
@@ -43,6 +42,7 @@ has failed, 64 bad usage or input.
 Examples:
   dynamo get cart
   dynamo get photo > cat.jpg
+  n=$(dynamo get count --context seen) && dynamo put count $((n + 1)) --context seen
   dynamo get cart --r all --json --node 127.0.0.1:7402")]
 pub(crate) struct GetArgs {
     /// The key
@@ -84,7 +84,7 @@ pub(crate) fn run(args: GetArgs) -> Result<ExitCode> {
     if let Read::Found { context, .. } | Read::NotFound { context, .. } = &read {
         let origin = contexts.are_kept().then(|| args.connect.origin(&nodes, Origin::is_known));
         match contexts.store_with(context, origin.unwrap_or_default()) {
-            Err(error) if contexts.are_of_callers() => {
+            Err(error) if !contexts.is_named() => {
                 tell(format_args!("{error:#}. The next put is blind"));
             }
             stored => stored?,
@@ -92,7 +92,7 @@ pub(crate) fn run(args: GetArgs) -> Result<ExitCode> {
     }
     let printed = match &args.into {
         _ if args.connect.json => say(format_args!("{}\n", as_json(&read))),
-        into => print(&read, into.as_deref(), args.connect.verbose),
+        into => print(&read, into.as_deref(), args.connect.verbose, contexts.are_kept()),
     };
     if printed.is_err() {
         contexts.forget();
@@ -131,7 +131,8 @@ fn refuse(siblings: &[Written]) {
     );
 }
 
-fn print(read: &Read, into: Option<&Path>, verbose: bool) -> Result<()> {
+/// Prints the result. `is_saved` says whether the next put gets the context of this read.
+fn print(read: &Read, into: Option<&Path>, verbose: bool, is_saved: bool) -> Result<()> {
     match read {
         Read::Found { siblings, .. } => {
             match (into, siblings.as_slice()) {
@@ -147,7 +148,8 @@ fn print(read: &Read, into: Option<&Path>, verbose: bool) -> Result<()> {
                 }
             }
             if siblings.len() > 1 {
-                tell(format_args!("{} siblings; the next put replaces them all", siblings.len()));
+                let put = if is_saved { "the next put" } else { "a put with --replace" };
+                tell(format_args!("{} siblings; {put} replaces them all", siblings.len()));
             }
         }
         Read::NotFound { .. } if read.is_in_doubt() => {

@@ -13,7 +13,7 @@ use dynamo_udp::client::{self, Client, PutError};
 use serde_json::json;
 use std::ffi::OsString;
 use std::fs::File;
-use std::io::Read;
+use std::io::{IsTerminal as _, Read};
 use std::os::unix::ffi::OsStrExt;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -21,8 +21,8 @@ use std::process::ExitCode;
 /// Write a key.
 ///
 /// The value is stored byte for byte. A put replaces the values that were read before it, and no
-/// others. That read is done by --replace, or by an earlier `dynamo get` in this shell or script. A
-/// concurrent write stays as a sibling. Without a read the put is blind: it replaces nothing, and
+/// others. That read is done by --replace, by a `dynamo get` with the same --context, or by one that
+/// has printed to this terminal. A concurrent write stays as a sibling. Without a read the put is blind: it replaces nothing, and
 /// its value becomes a sibling of the current ones. With `vector-clock` or `last-writer-wins`, any
 /// put can replace a value that was not read.
 #[derive(clap::Args)]
@@ -85,7 +85,7 @@ pub(crate) fn delete(args: DeleteArgs) -> Result<ExitCode> {
 }
 
 /// Writes `value`, or deletes the key if `value` is `None`. With `replace`, reads the key first and
-/// replaces the values found. Otherwise it replaces the values that this shell or script last read.
+/// replaces the values found. Otherwise it replaces the values of the saved context.
 fn write(
     connect: &ConnectArgs,
     level: &WriteLevel,
@@ -137,13 +137,10 @@ fn write(
     {
         return not_applied(connect, &why);
     }
-    match (&written, &loaded) {
-        (Ok(_), Some(used)) => contexts.clear(used),
-        // After `--replace`, delete any context that an earlier get saved, because the values that
-        // this get read are now replaced. Otherwise the next put would use that outdated context,
-        // and would replace nothing without a warning.
-        (Ok(_), None) if replace => contexts.forget(),
-        _ => {}
+    // The write has replaced the values of the saved context. The next put would otherwise use that
+    // outdated context, and replace nothing without a warning.
+    if written.is_ok() && (loaded.is_some() || replace) {
+        contexts.forget();
     }
     if connect.json {
         say(format_args!("{}\n", as_json(&written, blind)))?;
@@ -154,6 +151,9 @@ fn write(
                 let at = replicas::worth_telling(replicas, connect.verbose);
                 let stored = at.map_or("stored".into(), |at| format!("stored at {at}"));
                 tell(if blind { blind_text(&stored, has_dots()) } else { stored });
+                if blind && !std::io::stdout().is_terminal() && connect.has_no_context_flag() {
+                    tell("to replace only what a get has read, give both the same --context FILE");
+                }
             }
             Err(error) => tell(error),
         }
@@ -207,7 +207,7 @@ fn not_applied(connect: &ConnectArgs, why: &str) -> Result<ExitCode> {
 /// Whether the nodes' answers show that a saved context comes from a different cluster. If so,
 /// prints a warning. If no node answers, the put will fail and report that.
 fn is_of_another_cluster(connect: &ConnectArgs, nodes: &Found, loaded: &Loaded, key: &str) -> bool {
-    let read = loaded.origin();
+    let read = &loaded.origin;
     let is_other =
         read.is_known() && read.is_other(&connect.origin(nodes, |here| read.is_same(here)));
     if is_other {

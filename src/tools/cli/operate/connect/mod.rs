@@ -69,11 +69,10 @@ pub(super) struct ConnectArgs {
     /// Print one JSON object
     #[arg(long)]
     pub(super) json: bool,
-    /// Save the key's context in this file, of at most 16 MiB. By default it is saved for the calling shell or script
+    /// Save the key's context in this file, of at most 16 MiB. By default it is saved only for a terminal
     #[arg(long, value_name = "FILE", conflicts_with = "no_context")]
     context: Option<PathBuf>,
-    /// Do not save or use a context, so that a write is blind. For scripts that only read,
-    /// or only add values
+    /// Do not save or use a context, so that a put is blind
     #[arg(long)]
     no_context: bool,
 }
@@ -227,6 +226,11 @@ impl ConnectArgs {
             let why = is_busy.then(|| self.why_busy(client.node())).flatten();
             why.map_or_else(|| error.into(), |why| anyhow!("refused: {why}"))
         })
+    }
+
+    /// Whether the user has given neither `--context` nor `--no-context`.
+    pub(super) fn has_no_context_flag(&self) -> bool {
+        self.context.is_none() && !self.no_context
     }
 
     pub(super) fn contexts(&self, key: &str) -> Contexts {
