@@ -125,6 +125,7 @@ impl Client {
         }
         let mut outcomes =
             Vec::from_iter(puts.iter().map(|_| (self.last, Err(PutError::NobodyThere))));
+        self.sessions.is_ordered = puts.iter().any(|put| !put.after.is_empty());
         let encode = |put: &&Put| {
             PutBody::of(&put.key, put.context.as_ref(), put.value.as_ref()?, self.quorum(true))
         };

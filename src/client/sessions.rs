@@ -11,7 +11,7 @@ use std::net::SocketAddr;
 
 #[derive(Debug)]
 pub(super) struct Sessions {
-    /// The groups of sessions, one group for each distinct clock. A group has one session for each
+    /// The groups of sessions, one group for each distinct clock. A group has two sessions for each
     /// put that can be in flight at the same time. No group is empty.
     groups: Vec<Vec<Session>>,
     /// For each node that has reported its clock, the index of its group in `groups`.
@@ -19,12 +19,16 @@ pub(super) struct Sessions {
     /// For each node that has reported forgotten sessions, the highest forgotten session id. The
     /// entry is removed once the affected sessions of the node's group have been replaced.
     forgotten: BTreeMap<SocketAddr, ClientId>,
+    /// Whether the present batch of puts has ids to exceed (`Put::after`). Such puts have their own
+    /// sessions. Other puts would otherwise inherit their sequence numbers, and a Redis gateway
+    /// would take these for timestamps.
+    pub(super) is_ordered: bool,
 }
 
 impl Sessions {
     pub(super) fn new(first: Session) -> Sessions {
         let (group_of, forgotten) = Default::default();
-        Sessions { groups: vec![vec![first]], group_of, forgotten }
+        Sessions { groups: vec![vec![first]], group_of, forgotten, is_ordered: false }
     }
 
     /// Returns the session that all gets use. One session is enough, because nodes check the
@@ -36,6 +40,7 @@ impl Sessions {
     /// Returns the session for a put to `node`. `index` is the index of the put in its batch.
     pub(super) fn of_put(&mut self, node: SocketAddr, index: usize) -> &mut Session {
         self.renew_forgotten();
+        let index = 2 * index + usize::from(self.is_ordered);
         let group = &mut self.groups[self.group_of.get(&node).copied().unwrap_or(0)];
         while group.len() <= index {
             group.push(group[0].fork());

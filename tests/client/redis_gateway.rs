@@ -220,6 +220,37 @@ fn a_pool_reads_its_last_write_and_an_unseen_write_stays_as_a_sibling() {
 }
 
 #[test]
+fn get_hides_no_sibling_of_another_kind_of_client() {
+    let cluster = Cluster::start_plan(&patient(3));
+    let (_gateway, address) = gateway(&cluster, "");
+    let mut line = Line::to(address);
+    for key in ["command", "imported", "explicit"] {
+        assert_eq!(line.ask(&format!("SET {key} mine")), "OK");
+    }
+    cluster.succeeds("put command theirs");
+    fs::write(cluster.folder().join("in"), r#"{"key":"imported","values":["theirs"]}"#).unwrap();
+    cluster.succeeds("import in");
+    assert_eq!(line.ask("DYNAMO.SET explicit '' theirs"), "OK");
+    for key in ["command", "imported", "explicit"] {
+        for verb in ["GET", "MGET"] {
+            let reply = line.ask(&format!("{verb} {key}"));
+            assert!(reply.starts_with("ERR") && reply.contains("DYNAMO.GET"), "{key}: {reply}");
+        }
+        assert_eq!(line.ask(&format!("EXISTS {key}")), "1");
+    }
+}
+
+#[test]
+fn del_leaves_no_value_that_was_written_after_its_connection_has_read() {
+    let cluster = Cluster::start_plan(&patient(3));
+    let (_gateway, address) = gateway(&cluster, "");
+    let (mut pooled, mut other) = (Line::to(address), Line::to(address));
+    assert_eq!([other.ask("SET k old"), pooled.ask("GET k")], ["OK", "old"]);
+    assert_eq!([other.ask("SET k private"), pooled.ask("DEL k")], ["OK", "1"]);
+    assert!(!cluster.succeeds("export -").contains("private"));
+}
+
+#[test]
 fn a_put_in_doubt_does_not_undo_a_later_set() {
     let plan = Plan { nodes: 3, request_timeout_ms: 200, ..Plan::default() };
     let mut cluster = Cluster::start_plan(&Plan { cluster: Settings::new(3, 1, 2), ..plan });
@@ -231,13 +262,12 @@ fn a_put_in_doubt_does_not_undo_a_later_set() {
         line
     });
     (1..3).for_each(|node| cluster.kill(node));
-    let blind = "*4\r\n$10\r\nDYNAMO.SET\r\n$1\r\nk\r\n$0\r\n\r\n$5\r\nfirst";
-    assert!(young.ask(blind).starts_with("MAYBEAPPLIED"));
+    assert!(young.ask("SET k first").starts_with("MAYBEAPPLIED"));
     cluster.kill(0);
     (1..3).for_each(|node| cluster.restart(node));
     assert_eq!(old.ask("SET k second"), "OK");
     cluster.restart(0);
-    wait_until("both", || (0..3).all(|node| cluster.values(node, "k") == ["first", "second"]));
+    wait_until("both", || (0..3).all(|node| cluster.values(node, "k").contains(&"first".into())));
     assert_eq!(old.ask("GET k"), "second");
 }
 

@@ -6,10 +6,13 @@
 //!
 //! A new put gets a higher request id and a higher timestamp than every sibling that the gateway
 //! has read. So clocks decide only between puts that did not see each other.
+//!
+//! Only `SET` and `DEL` have timestamps, and only their clients accept that one write hides another.
+//! If any other write is among the siblings, `GET` does not choose.
 
 use crate::writes::SLOW;
 use dynamo_client::wire::now_us;
-use dynamo_protocol::ids::{ClientId, RequestId};
+use dynamo_protocol::ids::{ClientId, RequestId, Value};
 use dynamo_protocol::versions::Written;
 use std::ops::Range;
 
@@ -40,37 +43,70 @@ impl Timestamp {
     }
 }
 
-/// Returns the sibling that `GET` shows, normally the one with the highest timestamp. If the
-/// sibling with the highest request id has no timestamp, that sibling wins instead. It may come
-/// from a gateway of an earlier release, which orders its puts by id alone.
+/// Whether the write comes from `SET` or `DEL`. An imported write has the client 0, and a random
+/// sequence number.
+fn has_timestamp(written: &Written) -> bool {
+    written.by.client != ClientId(0) && TIMESTAMPS.contains(&written.by.sequence)
+}
+
+/// Returns the sibling with the highest timestamp, or else the one with the highest request id.
 pub(crate) fn latest<'a>(siblings: impl IntoIterator<Item = &'a Written>) -> Option<&'a Written> {
-    let timestamp = |it: &Written| Some(it.by.sequence).filter(|it| TIMESTAMPS.contains(it));
-    let pairs = siblings.into_iter().map(|it| (it, it));
-    let (by_id, by_time) = pairs.reduce(|(by_id, by_time), (next, _)| {
-        (
-            std::cmp::max_by_key(by_id, next, |it| it.by),
-            std::cmp::max_by_key(by_time, next, |it| (timestamp(it), it.by)),
-        )
-    })?;
-    Some(if timestamp(by_id).is_some() { by_time } else { by_id })
+    let rank =
+        |written: &&Written| (has_timestamp(written).then_some(written.by.sequence), written.by);
+    siblings.into_iter().max_by_key(rank)
+}
+
+/// What a Redis client sees of a key.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Shown<'a> {
+    Missing,
+    Value(&'a Value),
+    /// The siblings differ, and at least one does not come from `SET` or `DEL`. A client that saw
+    /// only one of them would destroy the others with its next `SET`.
+    Conflict,
+}
+
+impl<'a> Shown<'a> {
+    pub(crate) fn of(siblings: impl IntoIterator<Item = &'a Written>) -> Shown<'a> {
+        let siblings = Vec::from_iter(siblings);
+        let Some(latest) = latest(siblings.iter().copied()) else { return Shown::Missing };
+        let differ = siblings.iter().any(|written| written.value != latest.value);
+        if differ && !siblings.iter().all(|written| has_timestamp(written)) {
+            return Shown::Conflict;
+        }
+        latest.value.as_ref().map_or(Shown::Missing, Shown::Value)
+    }
+
+    pub(crate) fn exists(&self) -> bool {
+        *self != Shown::Missing
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn written(client: u64, sequence: u64, value: Option<&str>) -> Written {
+        Written {
+            by: RequestId { client: ClientId(client), sequence },
+            value: value.map(Value::from),
+        }
+    }
+
     #[test]
-    fn timestamps_decide_unless_the_highest_id_has_none() {
-        let winner = |ids: &[(u64, u64)]| {
-            let written = |&(client, sequence)| Written {
-                by: RequestId { client: ClientId(client), sequence },
-                value: None,
-            };
-            latest(&Vec::from_iter(ids.iter().map(written))).unwrap().by.client.0
-        };
-        let now = now_us();
-        assert_eq!(winner(&[(1, 900), (2, 1)]), 2);
-        assert_eq!(winner(&[(1, now), (2, 1)]), 2);
-        assert_eq!(winner(&[(1, u64::MAX), (2, now + 1), (3, now)]), 2);
+    fn timestamps_decide_only_among_the_writes_of_set_and_del() {
+        let (now, a) = (now_us(), Value::from("a"));
+        let set = written(2, now + 1, Some("a"));
+        let cases = [
+            (written(3, now, Some("b")), Shown::Value(&a)),
+            (written(1, now + 2, None), Shown::Missing),
+            (written(3, 1, Some("a")), Shown::Value(&a)),
+            (written(1, 1, Some("b")), Shown::Conflict),
+            (written(3, 1, None), Shown::Conflict),
+            (written(0, now, Some("imported")), Shown::Conflict),
+        ];
+        for (other, expected) in cases {
+            assert_eq!(Shown::of([&set, &other]), expected, "{other:?}");
+        }
     }
 }

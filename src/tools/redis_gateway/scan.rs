@@ -3,7 +3,7 @@
 //! for each node, the moment after which newly created keys are skipped, so that the scan ends.
 
 use crate::commands::{is, usage};
-use crate::store::shown;
+use crate::order::Shown;
 use crate::wire::{Outcome, Reply};
 use crate::{Gateway, Settings};
 use dynamo_client::internal::{Horizons, scan_within};
@@ -85,7 +85,7 @@ impl Scanner {
         });
         let all = copies.objects.into_iter();
         let found =
-            all.filter(|(key, it)| shown(it.siblings()).is_some() && matches(pattern, &key.0));
+            all.filter(|(key, it)| Shown::of(it.siblings()).exists() && matches(pattern, &key.0));
         let keys = Reply::List(found.map(|(key, _)| Reply::Bytes(key.0)).collect());
         Ok(Reply::List(vec![Reply::text(next.to_string()), keys]))
     }

@@ -2,7 +2,7 @@
 //!
 //! A connection remembers the context of each key's last `GET`, and its next `SET` replaces only
 //! the versions that this `GET` read. Without a remembered context, `SET` replaces all current
-//! versions. If a key has siblings, `GET` shows the latest one (`order.rs`). `SET` reads
+//! versions. So does every `DEL`. If a key has siblings, `GET` shows the latest one (`order.rs`). `SET` reads
 //! the key first, and uses a request id higher than all that it finds. So a `GET` after a `SET`
 //! shows the new value, even on a different connection. The id is also higher than that of every
 //! put with an unknown outcome, because such a put may still appear as a sibling.
@@ -16,7 +16,7 @@
 use crate::Gateway;
 use crate::line::Line;
 use crate::lookups::Lookups;
-use crate::order::{Timestamp, latest};
+use crate::order::{Shown, Timestamp, latest};
 use crate::reads::{Versions, certain_versions, value_bytes, versions};
 use crate::width::Width;
 use crate::wire::{Outcome, Reply};
@@ -40,6 +40,8 @@ const CLOSED: &str =
     "ERR not applied: the client has closed the connection; keep it open until the reply";
 
 const BLOCKED: &str = "ERR not applied: an earlier write of the key has not ended; try again";
+
+const CONFLICT: &str = "ERR the key has siblings that do not all come from SET; read them with DYNAMO.GET, and merge them with DYNAMO.SET";
 
 /// A command on one key.
 pub(crate) struct Access<'a> {
@@ -100,11 +102,6 @@ pub(crate) struct Store<'a> {
     deadline: Instant,
     contexts: BTreeMap<Key, Context>,
     older_contexts: BTreeMap<Key, Context>,
-}
-
-/// Returns the value that `GET` shows, which is that of the latest sibling.
-pub(crate) fn shown<'a>(siblings: impl IntoIterator<Item = &'a Written>) -> Option<&'a Value> {
-    latest(siblings)?.value.as_ref()
 }
 
 impl Store<'_> {
@@ -195,7 +192,7 @@ impl Store<'_> {
                 Ok(versions) => {
                     let (reply, write) = self.prepare(index, access, versions, began);
                     writes.extend(write);
-                    Ok(reply)
+                    reply
                 }
                 Err(why) => Err(why),
             });
@@ -215,22 +212,31 @@ impl Store<'_> {
         access: &Access<'_>,
         versions: Versions,
         began: Timestamp,
-    ) -> (Reply, Option<Write>) {
+    ) -> (Outcome, Option<Write>) {
         let ((siblings, present), key) = (versions, &access.key);
-        let existed = Reply::Number(shown(&siblings).is_some().into());
+        let shown = Shown::of(&siblings);
+        let existed = Reply::Number(shown.exists().into());
         let (reply, value) = match access.action {
             Action::Get => {
+                let value = match shown {
+                    Shown::Conflict => return (Err(CONFLICT.into()), None),
+                    Shown::Missing => None,
+                    Shown::Value(value) => Some(value),
+                };
                 if self.contexts.len() == REMEMBERED {
                     self.older_contexts = std::mem::take(&mut self.contexts);
                 }
                 self.contexts.insert(key.clone(), present);
-                return (reply(shown(&siblings)), None);
+                return (Ok(reply(value)), None);
             }
             Action::Set(value) => (Reply::OK, Some(Value(value.into()))),
             Action::Delete if siblings.iter().any(|it| it.value.is_some()) => (existed, None),
-            Action::Delete | Action::Exists => return (existed, None),
+            Action::Delete | Action::Exists => return (Ok(existed), None),
         };
-        let (context, mut after) = match self.contexts.get(key).or(self.older_contexts.get(key)) {
+        // A `DEL` ignores the remembered context. A value that it left as a sibling would be hidden
+        // from `GET`, but stay in every backup.
+        let remembered = self.contexts.get(key).or(self.older_contexts.get(key));
+        let (context, mut after) = match value.as_ref().and(remembered) {
             Some(remembered) if !remembered.descends(&present) => {
                 (remembered.clone(), siblings.iter().map(|written| written.by).collect())
             }
@@ -240,7 +246,7 @@ impl Store<'_> {
         after.push(began.as_bound());
         let is_overtaken = siblings.iter().any(|it| began.is_overtaken_by(it));
         let put = Put { key: key.clone(), value, context: Some(context), after };
-        (reply, Some(Write { place, put, doubt: None, is_overtaken }))
+        (Ok(reply), Some(Write { place, put, doubt: None, is_overtaken }))
     }
 
     /// Sends the puts, and stores an error in `outcomes` for each that fails. A put with an unknown
@@ -315,7 +321,7 @@ impl Store<'_> {
     }
 
     /// Implements `DYNAMO.GET`: returns the key's context, then all siblings. The first sibling is
-    /// the one that `GET` shows.
+    /// the one that `GET` shows, if it shows one.
     pub(crate) fn siblings(&mut self, key: &[u8]) -> Outcome {
         self.start_timeout(false);
         let (mut siblings, context) = self.read(&Key(key.into()))?;
@@ -343,14 +349,13 @@ impl Store<'_> {
             // answer identifies the cluster, even if the read reaches no quorum.
             _ = self.read(&key);
         }
-        let mut after = vec![Timestamp::now().as_bound()];
         let writing = self.writes.begin(vec![&key], Instant::now());
         self.line.poll();
         if !writing.wait(self.deadline) {
             return Err(BLOCKED.into());
         }
-        after.extend(self.writes.doubted(&key));
-        let put = Put { key: key.clone(), value, context: decoded, after };
+        // The put gets no timestamp, so that `GET` does not hide it behind a sibling.
+        let put = Put { key: key.clone(), value, context: decoded, after: Vec::new() };
         self.put_all(&[&put], &Ok(Reply::OK))
             .remove(0)
             .map(|()| Reply::OK)
