@@ -180,3 +180,28 @@ fn a_bad_list_of_workers_is_one_sentence() {
         assert!(code == Some(64) && said.contains(sentence) && said.lines().count() == 1, "{said}");
     }
 }
+
+#[test]
+fn workers_need_the_same_secrets_and_need_some_beyond_loopback() {
+    let folder = tempfile::tempdir().unwrap();
+    let secrets = |name: &str| {
+        let private = folder.path().join(name);
+        assert!(command("secrets").arg(&private).output().unwrap().status.success());
+        format!("--secrets {}", private.join("member.secrets").display())
+    };
+    let (ours, others, (workers, _)) =
+        (secrets("ours"), secrets("others"), hosts(folder.path(), 2));
+    let worker =
+        |index, secrets: &str| start(&format!("hint {workers} --worker {index} {secrets}"));
+    let first = worker(0, &ours);
+    for wrong in [&others, ""] {
+        let (code, _, errors) = end(worker(1, wrong));
+        assert!(code == Some(64) && errors.contains("has other --secrets"), "{errors}");
+    }
+    let second = worker(1, &ours);
+    assert_eq!((results(first).len(), end(second).0), (1, Some(0)));
+
+    fs::write(folder.path().join("hosts"), "0.0.0.0:7500\n").unwrap();
+    let (code, said, _) = end(worker(0, ""));
+    assert!(code == Some(64) && said.contains("--secrets"), "{said}");
+}

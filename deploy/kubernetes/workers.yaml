@@ -1,6 +1,7 @@
 # Distributes one model-checking search over sixteen workers, as an indexed Job.
 #
 #   kubectl create configmap question --from-file=question.toml=models/large/crash-and-partition.toml
+#   dynamo secrets private && kubectl create secret generic workers --from-file=private/member.secrets
 #   kubectl apply -f deploy/kubernetes/workers.yaml
 #   kubectl logs -f -l job-name=dynamo-workers,batch.kubernetes.io/job-completion-index=0 --tail=-1
 #
@@ -18,7 +19,7 @@ spec:
   publishNotReadyAddresses: true
   selector: { job-name: dynamo-workers }
 ---
-# Workers do not authenticate connections, so only the other workers may reach them.
+# Workers do not encrypt their connections, so only the other workers may reach them.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -45,6 +46,8 @@ spec:
     spec:
       restartPolicy: OnFailure
       subdomain: dynamo-workers
+      # The group may read the mounted secrets. A worker refuses a file that all users can read.
+      securityContext: { fsGroup: 1000 }
       containers:
         - name: worker
           image: dynamo-lab:0.1.7
@@ -57,16 +60,20 @@ spec:
               seq -f 'dynamo-workers-%g.dynamo-workers' 0 15 > /states/hosts || exit;
               trap 'kill $!; wait $!; exit 143' TERM;
               dynamo check /question/question.toml --spill /states
-              --workers /states/hosts --worker "$JOB_COMPLETION_INDEX" &
+              --workers /states/hosts --worker "$JOB_COMPLETION_INDEX" --secrets /secrets/member.secrets &
               wait $! || [ $? -eq 1 ]
           resources:
             requests: { cpu: "1", memory: 4Gi, ephemeral-storage: 10Gi }
             limits: { memory: 4Gi }
           volumeMounts:
             - { name: question, mountPath: /question, readOnly: true }
+            - { name: secrets, mountPath: /secrets, readOnly: true }
             - { name: states, mountPath: /states }
       volumes:
         - name: question
           configMap: { name: question }
+        - name: secrets
+          # 288 is the mode 0440.
+          secret: { secretName: workers, defaultMode: 288 }
         - name: states
           emptyDir: {}

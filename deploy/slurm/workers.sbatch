@@ -13,6 +13,8 @@
 #SBATCH --output=workers-%j.log
 set -euo pipefail
 
-export DYNAMO=${DYNAMO:-./target/release/dynamo} HOSTS=workers-$SLURM_JOB_ID.hosts
+export DYNAMO=${DYNAMO:-./target/release/dynamo} HOSTS=workers-$SLURM_JOB_ID.hosts SECRETS=workers-$SLURM_JOB_ID.secrets
+"$DYNAMO" secrets "$SECRETS" > /dev/null
+trap 'rm -r "$SECRETS"' EXIT
 srun bash -c 'echo "$SLURM_PROCID $(hostname)"' | sort -n | cut -d' ' -f2 > "$HOSTS"
-srun bash -c 'exec "$DYNAMO" check "$@" --workers "$HOSTS" --worker "$SLURM_PROCID"' worker "$@"
+srun bash -c 'exec "$DYNAMO" check "$@" --workers "$HOSTS" --worker "$SLURM_PROCID" --secrets "$SECRETS/member.secrets"' worker "$@"

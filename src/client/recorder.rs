@@ -63,13 +63,13 @@ pub(super) struct Open {
 }
 
 impl Recorder {
-    /// Creates a history file at `path`. Replaces an existing file, because a history must cover
+    /// Creates a history file at `path`, for its owner only. Replaces an existing file, because a history must cover
     /// one cluster from its start.
     ///
     /// # Errors
     /// The file cannot be written.
     pub fn create(path: &Path) -> Result<Recorder> {
-        File::create(path)?;
+        dynamo_text_files::private::write(path, &[])?;
         let file = Arc::new(OpenOptions::new().append(true).open(path)?);
         Ok(Recorder { file, client: String::new(), is_final: false })
     }

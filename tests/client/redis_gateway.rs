@@ -160,6 +160,8 @@ fn commands_answer_as_those_of_redis_or_say_that_they_do_not() {
             .exits(64, "resp --listen 0.0.0.0:0 --password-file password")
             .contains("--tls-cert")
     );
+    let without_password = "resp --listen 127.0.0.1:0 --secrets client.secrets --insecure";
+    assert!(cluster.exits(64, without_password).contains("--password-file"));
 }
 
 #[test]

@@ -34,6 +34,18 @@ fn metric(cluster: &Cluster, node: usize, name: &str) -> Option<u64> {
 }
 
 #[test]
+fn a_port_on_loopback_refuses_the_names_of_other_sites() {
+    let cluster = monitored(&patient(3));
+    for (host, code) in [("localhost:9", "200"), ("127.0.0.2:9", "200"), ("site.example:9", "403")]
+    {
+        let mut socket = TcpStream::connect(cluster.configs[0].metrics.unwrap()).unwrap();
+        write!(socket, "GET /livez HTTP/1.1\r\nHost: {host}\r\n\r\n").unwrap();
+        let text = std::io::read_to_string(socket).unwrap();
+        assert_eq!(&text[9..12], code, "{host}");
+    }
+}
+
+#[test]
 fn metrics_have_keys_bytes_and_counters_from_zero() {
     let mut cluster = monitored(&patient(3));
     assert_eq!(http(&cluster, 0, "HEAD /livez"), "200 ");

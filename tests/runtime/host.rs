@@ -146,16 +146,19 @@ fn a_hangup_stops_a_node_unless_it_runs_under_nohup() {
 }
 
 #[test]
-fn node_and_client_warn_of_secrets_that_all_users_can_read() {
+fn node_and_client_refuse_secrets_that_all_users_can_read() {
     let mut cluster = Cluster::start_changed(&single(), &Cluster::seal);
-    for (mode, warns) in [(0o640, false), (0o644, true)] {
-        let file = cluster.folder().join("member.secrets");
-        fs::set_permissions(file, fs::Permissions::from_mode(mode)).unwrap();
-        cluster.stop(0);
-        cluster.restart(0);
-        for said in [cluster.log(0), cluster.succeeds("keys --secrets member.secrets")] {
-            assert_eq!(said.contains("are open to all users"), warns, "{said}");
-        }
+    let file = cluster.folder().join("member.secrets");
+    fs::set_permissions(&file, fs::Permissions::from_mode(0o440)).unwrap();
+    cluster.stop(0);
+    cluster.restart(0);
+    cluster.succeeds("keys --secrets member.secrets");
+
+    fs::set_permissions(&file, fs::Permissions::from_mode(0o644)).unwrap();
+    let (code, of_node) = crate::support::refused(&cluster.write_config(&cluster.configs[0]), &[]);
+    assert_eq!(code, Some(64));
+    for said in [of_node, cluster.exits(64, "keys --secrets member.secrets")] {
+        assert!(said.contains("are open to all users"), "{said}");
     }
 }
 
@@ -326,4 +329,33 @@ fn a_node_whose_own_names_do_not_resolve_is_worth_another_start() {
         cluster.spawn(0, &[]);
         assert_eq!(cluster.ended(0), Some(1), "{}", cluster.log(0));
     }
+}
+
+#[test]
+fn every_file_with_keys_or_values_is_for_its_owner_only() {
+    let mut cluster = Cluster::start_changed(&single(), &|it| {
+        fs::create_dir(it.folder().join("j")).unwrap();
+        it.configs[0].journal = Some("j".into());
+    });
+    for words in [
+        "put private-key private-value",
+        "export out",
+        "get private-key --into files --context seen",
+    ] {
+        cluster.succeeds(words);
+    }
+    // A start after a crash copies the last file of the log.
+    cluster.kill(0);
+    cluster.restart(0);
+    cluster.stop(0);
+    let (mut open, mut found) = (vec![cluster.folder().to_owned()], 0);
+    while let Some(path) = open.pop() {
+        if let Ok(entries) = fs::read_dir(&path) {
+            open.extend(entries.map(|entry| entry.unwrap().path()));
+        } else if fs::read(&path).unwrap().windows(8).any(|bytes| bytes == b"private-") {
+            assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o077, 0, "{path:?}");
+            found += 1;
+        }
+    }
+    assert!(found >= 5, "{found}");
 }

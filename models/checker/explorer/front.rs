@@ -75,7 +75,7 @@ where
             served
         });
         dynamo_http::serve(&listener, MAX_BODY_BYTES, &is_over, |request| {
-            let refusal = request.refuse_other_sites(front.port());
+            let refusal = request.refuse_other_sites();
             refusal.unwrap_or_else(|| relay(request, port.address, corrections))
         });
         ended.join().and_then(|served| served)

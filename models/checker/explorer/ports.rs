@@ -4,6 +4,7 @@
 //! system may give it to another process in between, and the browser would talk to that process.
 
 use super::ExplorerError;
+use std::hash::{BuildHasher as _, RandomState};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 
@@ -23,9 +24,15 @@ pub(super) struct Reserved {
 }
 
 impl Reserved {
+    /// Reserves a port at a random loopback address. Stateright's server cannot refuse the requests
+    /// of other web sites, so these must not be able to find it. A system with only one loopback
+    /// address, such as macOS, uses that address.
     pub(super) fn on_loopback() -> Result<Reserved, ExplorerError> {
+        let [a, b, c, ..] = RandomState::new().hash_one(()).to_le_bytes();
+        let hidden = SocketAddr::from((Ipv4Addr::new(127, a.max(1), b, c.clamp(1, 254)), 0));
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
-        Reserved::of(&listen(address)?).map_err(|error| ExplorerError::Address { address, error })
+        let listener = listen(hidden).or_else(|_| listen(address))?;
+        Reserved::of(&listener).map_err(|error| ExplorerError::Address { address, error })
     }
 
     fn of(listener: &TcpListener) -> io::Result<Reserved> {

@@ -64,7 +64,7 @@ impl LogFiles {
         if !is_whole || self.read_what_is_readable(last, length).0 != bytes {
             return Ok(false);
         }
-        if fs::write(&new, &bytes).is_err() {
+        if dynamo_text_files::private::write(&new, &bytes).is_err() {
             // There is no room for a second file, so rewrite the original file in place.
             let _ = fs::remove_file(new);
             return file.write_all_at(&bytes, 0).and_then(|()| file.sync_all()).map(|()| true);
@@ -95,7 +95,7 @@ pub(super) fn create_private(folder: &Path) -> Result<()> {
 }
 
 /// Removes all access to `folder` for users outside its owner and group. Earlier releases granted
-/// such access. The group keeps its permissions, because backups may need them.
+/// such access.
 fn close_to_others(folder: &Path) {
     let mode = fs::metadata(folder).map_or(0, |found| found.permissions().mode());
     if mode & 0o007 != 0 {
@@ -116,8 +116,8 @@ impl Files for LogFiles {
 
     fn create(&mut self, number: u64) -> Result<()> {
         let mut options = File::options();
-        let file =
-            options.read(true).write(true).create_new(true).open(path(&self.folder, number))?;
+        options.read(true).write(true).create_new(true);
+        let file = dynamo_text_files::private::open(&path(&self.folder, number), &mut options)?;
         sync_folder(&self.folder)?;
         self.open.insert(number, file);
         self.reserved = 0;

@@ -83,9 +83,9 @@ impl Request {
     /// one of these, with the same port as `Host`.
     ///
     /// A page from another site can make a browser send requests to this server, even under that
-    /// site's own host name (DNS rebinding). The server's own port, `_port`, is not checked,
+    /// site's own host name (DNS rebinding). The server's own port is not checked,
     /// because with port forwarding (`ssh -L`) the browser uses a different port.
-    pub fn refuse_other_sites(&self, _port: u16) -> Option<Response> {
+    pub fn refuse_other_sites(&self) -> Option<Response> {
         let local_port = |host: &str| {
             let names = ["127.0.0.1", "[::1]", "localhost"];
             match names.iter().find_map(|name| host.strip_prefix(name))? {
@@ -262,7 +262,7 @@ mod tests {
         ] {
             let text = format!("GET / HTTP/1.1\r\n{headers}\r\n\r\n");
             let (request, _) = head(text.as_bytes()).unwrap().unwrap();
-            assert_eq!(request.refuse_other_sites(7300).is_none(), is_allowed, "{headers}");
+            assert_eq!(request.refuse_other_sites().is_none(), is_allowed, "{headers}");
         }
     }
 

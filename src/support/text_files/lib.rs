@@ -1,7 +1,10 @@
 //! Reads text files. Handles byte order marks and UTF-16, and refuses files that are too large.
+//! `private.rs` keeps files with a user's data from the other users of the machine.
 
 #[doc(hidden)]
 pub mod internal;
+#[doc(hidden)]
+pub mod private;
 
 use anyhow::{Context as _, Result, ensure};
 use std::fs::File;

@@ -67,7 +67,7 @@ pub struct Settings {
     pub patience: Duration,
     /// The maximum number of connections. The gateway refuses further ones.
     pub max_connections: usize,
-    /// The password that clients must give with `AUTH`.
+    /// The password that clients must give with `AUTH`. A gateway with `secrets` needs one.
     pub password: Option<String>,
     /// The PEM files with the TLS certificate chain and its private key.
     pub tls: Option<(PathBuf, PathBuf)>,
@@ -120,6 +120,10 @@ impl Gateway {
     ) -> Result<Gateway> {
         let is_possible = cfg!(feature = "tls") || settings.tls.is_none();
         anyhow::ensure!(is_possible, "this build has no TLS; build with `--features tls`");
+        anyhow::ensure!(
+            settings.secrets.is_none() || settings.password.is_some(),
+            "every user of this machine could read the encrypted cluster through the gateway; give --password-file"
+        );
         let lookups = lookups::Lookups::start(&settings, hosts, cluster, log)?;
         let resolved = lookups.book().given();
         if !resolved.is_empty() {

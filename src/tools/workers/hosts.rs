@@ -1,11 +1,11 @@
 //! The addresses of the workers, and the TCP connections between them. Each worker connects to
 //! those before it in the list.
 
-use super::Timely;
+use super::{Timely, WorkersKey};
 use anyhow::{Context as _, bail, ensure};
 use dynamo_models::search::MOST_WORKERS;
 use socket2::{SockRef, TcpKeepalive};
-use std::io::{self, Read, Write};
+use std::io::{self, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, TcpStream, ToSocketAddrs};
 use std::path::Path;
 use std::thread::sleep;
@@ -27,9 +27,6 @@ const PATIENCE: Duration = Duration::from_secs(600);
 const SILENCE: Duration = Duration::from_secs(30);
 
 const PAUSE: Duration = Duration::from_millis(20);
-
-/// The first bytes on a connection. The connecting worker's index and the number of workers follow.
-const GREETING: &[u8; 12] = b"dynamo check";
 
 impl Hosts {
     /// Reads the workers' addresses from `file`. Each line is `HOST` or `HOST:PORT`, and `#` begins
@@ -73,23 +70,32 @@ impl Hosts {
 
     /// Listens as worker `index`, and connects to all other workers. While it waits for a worker,
     /// the function repeatedly calls `may_wait` with that worker's name. It gives up if `may_wait`
-    /// returns an error.
+    /// returns an error. Workers on addresses other than loopback need a `key`.
     pub fn join(
         &self,
         index: usize,
+        key: Option<WorkersKey>,
         may_wait: &mut dyn FnMut(&str) -> anyhow::Result<()>,
     ) -> anyhow::Result<Timely> {
         let last = self.0.len() - 1;
         let own = self.0.get(index).with_context(|| format!("the workers are 0 to {last}"))?;
+        if let Some(remote) = self.0.iter().find(|host| !is_loopback(host)) {
+            ensure!(
+                key.is_some(),
+                "other machines can reach {remote}; run `dynamo secrets FOLDER`, and give every worker the same \
+                 --secrets FOLDER/member.secrets"
+            );
+        }
         let listener = patiently(own, may_wait, || resolve(own).ok())?;
         let listener = TcpListener::bind(reachable(own, listener))
             .with_context(|| format!("worker {index} cannot listen at {own}"))?;
-        self.connect(index, &listener, may_wait)
+        self.connect(index, key.unwrap_or_default(), &listener, may_wait)
     }
 
     pub(super) fn connect(
         &self,
         index: usize,
+        key: WorkersKey,
         listener: &TcpListener,
         may_wait: &mut dyn FnMut(&str) -> anyhow::Result<()>,
     ) -> anyhow::Result<Timely> {
@@ -97,13 +103,22 @@ impl Hosts {
         let mut sockets: Vec<Option<TcpStream>> = (0..size).map(|_| None).collect();
         let name = |worker: usize| format!("worker {worker} at {}", self.0[worker]);
         for (worker, socket) in sockets.iter_mut().enumerate().take(index) {
-            let call = || call(&self.0[worker], index, size).ok();
-            *socket = Some(patiently(&name(worker), may_wait, call)?);
+            let call = || match call(&self.0[worker], key, index, size) {
+                Ok(connected) => Some(Some(connected)),
+                Err(error) if error.kind() == ErrorKind::PermissionDenied => Some(None),
+                Err(_) => None,
+            };
+            *socket = patiently(&name(worker), may_wait, call)?;
+            ensure!(
+                socket.is_some(),
+                "{} has other --secrets: give all the same file",
+                name(worker)
+            );
         }
         listener.set_nonblocking(true)?;
         while let Some(missing) = (index + 1..size).find(|&worker| sockets[worker].is_none()) {
             let (socket, caller, theirs) =
-                patiently(&name(missing), may_wait, || answer(listener).ok())?;
+                patiently(&name(missing), may_wait, || answer(listener, key).ok())?;
             ensure!(
                 theirs == size && (index + 1..size).contains(&caller),
                 "worker {caller} of {theirs} has called worker {index} of {size}: give all the same file"
@@ -142,8 +157,13 @@ fn patiently<T>(
     }
 }
 
+fn is_loopback(host: &str) -> bool {
+    host.starts_with("localhost:")
+        || host.parse::<SocketAddr>().is_ok_and(|address| address.ip().is_loopback())
+}
+
 fn resolve(address: &str) -> io::Result<SocketAddr> {
-    address.to_socket_addrs()?.next().ok_or(io::ErrorKind::NotFound.into())
+    address.to_socket_addrs()?.next().ok_or(ErrorKind::NotFound.into())
 }
 
 /// Returns the address to listen on. Debian resolves a machine's own name to 127.0.1.1, which other
@@ -153,24 +173,17 @@ fn reachable(name: &str, address: SocketAddr) -> SocketAddr {
     if is_own_name { (Ipv4Addr::UNSPECIFIED, address.port()).into() } else { address }
 }
 
-fn call(address: &str, index: usize, size: usize) -> io::Result<TcpStream> {
+fn call(address: &str, key: WorkersKey, index: usize, size: usize) -> io::Result<TcpStream> {
     let mut socket = TcpStream::connect_timeout(&resolve(address)?, Duration::from_secs(2))?;
-    let [index, size] = [index, size].map(|number| (number as u16).to_be_bytes());
-    socket.write_all(&[&GREETING[..], &index, &size].concat())?;
+    key.call(&mut socket, index, size)?;
     Ok(socket)
 }
 
 /// Accepts a connection from another worker. Returns the socket, that worker's index, and the
 /// number of workers that it expects. Fails if the greeting is wrong.
-fn answer(listener: &TcpListener) -> io::Result<(TcpStream, usize, usize)> {
+fn answer(listener: &TcpListener, key: WorkersKey) -> io::Result<(TcpStream, usize, usize)> {
     let (mut socket, _) = listener.accept()?;
     socket.set_nonblocking(false)?;
-    socket.set_read_timeout(Some(Duration::from_secs(5)))?;
-    let mut words = [0; GREETING.len() + 4];
-    socket.read_exact(&mut words)?;
-    socket.set_read_timeout(None)?;
-    let Some(&[a, b, c, d]) = words.strip_prefix(GREETING) else {
-        return Err(io::ErrorKind::InvalidData.into());
-    };
-    Ok((socket, u16::from_be_bytes([a, b]).into(), u16::from_be_bytes([c, d]).into()))
+    let (index, size) = key.answer(&mut socket)?;
+    Ok((socket, index, size))
 }

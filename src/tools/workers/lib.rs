@@ -8,11 +8,13 @@
 
 #![warn(missing_docs)]
 
+mod greeting;
 mod hosts;
 #[doc(hidden)]
 pub mod internal;
 mod local;
 
+pub use greeting::WorkersKey;
 pub use hosts::Hosts;
 pub use local::Children;
 

@@ -2,7 +2,7 @@
 //! worker. It binds all listening sockets beforehand, and passes each child one socket as standard
 //! input. No other process can therefore take a port before the child has started.
 
-use super::{Hosts, Timely};
+use super::{Hosts, Timely, WorkersKey};
 use anyhow::{Context as _, bail};
 use std::ffi::OsStr;
 use std::net::{Ipv4Addr, TcpListener};
@@ -38,7 +38,7 @@ impl Children {
             true => bail!("a worker has ended before {whom} was connected"),
             false => Ok(()),
         };
-        Ok((hosts.connect(0, &listeners[0], &mut may_wait)?, children))
+        Ok((hosts.connect(0, WorkersKey::default(), &listeners[0], &mut may_wait)?, children))
     }
 
     /// Connects this child process to the other workers, as worker `index`.
@@ -52,6 +52,7 @@ impl Children {
         };
         Hosts(addresses.split(' ').map(String::from).collect()).connect(
             index,
+            WorkersKey::default(),
             &listener,
             &mut may_wait,
         )

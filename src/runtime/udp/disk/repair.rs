@@ -11,7 +11,6 @@ use dynamo_server::internal::{damaged_records, open_log, salvage, save_damaged};
 use dynamo_server::storage::{Generation, Log, Opened};
 use std::fs::File;
 use std::io::Result;
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
 /// The extra disk space, in MiB, that a copy of the log needs besides the space for its records.
@@ -82,7 +81,8 @@ fn patch(
     versioning: Option<Versioning>,
 ) -> Result<Log<LogFiles>> {
     let path = folder.join(DAMAGED_BYTES);
-    let mut saved = File::options().append(true).create(true).mode(0o600).open(path)?;
+    let mut saved =
+        dynamo_text_files::private::open(path, File::options().append(true).create(true))?;
     let length = saved.metadata()?.len();
     // If saving fails, truncate the file to its old length. The incomplete copy would otherwise
     // keep the disk full.

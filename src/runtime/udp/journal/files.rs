@@ -81,7 +81,10 @@ impl Files {
             }
         }
         self.flush()?;
-        let mut file = File::create_new(self.path(self.header.segment))?;
+        let mut file = dynamo_text_files::private::open(
+            &self.path(self.header.segment),
+            File::options().write(true).create_new(true),
+        )?;
         // The file lock tells `dynamo audit` that a running node still appends to this file. A
         // failure to lock is ignored, because it only makes the audit's report less informative.
         let _ = file.try_lock();

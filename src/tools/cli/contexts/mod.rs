@@ -15,7 +15,7 @@ use dynamo_protocol::versions::Context;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::{self, IsTerminal as _, Write as _};
+use std::io::{self, IsTerminal as _};
 use std::os::fd::AsFd as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
@@ -124,7 +124,7 @@ impl Contexts {
         let text = serde_json::to_string_pretty(&kept)? + "\n";
         let write = || {
             file.parent().map_or(Ok(()), fs::create_dir_all)?;
-            fs::write(file, &text)
+            dynamo_text_files::private::write(file, text.as_bytes())
         };
         write().with_context(|| format!(
                 "cannot keep what was read in {}; make that folder writable, or use --context FILE or \

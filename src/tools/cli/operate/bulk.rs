@@ -12,7 +12,6 @@ use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::json;
 use std::fs::{File, TryLockError};
 use std::io::{BufReader, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -154,7 +153,10 @@ pub(crate) fn export(args: ExportArgs) -> Result<ExitCode> {
 /// Creates the export file, or reopens that of an interrupted export. An existing file is truncated
 /// after its last complete line, so that the export can append to it.
 fn open(path: &Path, export: &mut Export, cluster: &mut Bulk) -> Result<File> {
-    let file = File::options().read(true).append(true).create(true).mode(0o600).open(path)?;
+    let file = dynamo_text_files::private::open(
+        path,
+        File::options().read(true).append(true).create(true),
+    )?;
     match file.try_lock() {
         Ok(()) => {}
         Err(TryLockError::WouldBlock) => bail!("another export writes it"),

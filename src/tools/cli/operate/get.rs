@@ -2,7 +2,7 @@
 
 use super::connect::ConnectArgs;
 use super::levels::ReadLevel;
-use super::{fail, replicas, say, say_bytes, tell, visible, write};
+use super::{fail, replicas, say, say_bytes, tell, visible};
 use crate::contexts::Origin;
 use crate::hex;
 use anyhow::{Context, Result, ensure};
@@ -176,7 +176,8 @@ fn write_files(folder: &Path, siblings: &[Written]) -> Result<()> {
     let values = siblings.iter().filter_map(|written| written.value.as_ref());
     for (value, number) in values.zip(1..) {
         let file = folder.join(format!("{number}"));
-        write(&file, &value.0)?;
+        let written = dynamo_text_files::private::write(&file, &value.0);
+        written.with_context(|| format!("cannot write {}", file.display()))?;
         say(format_args!("{}\n", file.display()))?;
     }
     if siblings.iter().any(|written| written.value.is_none()) {

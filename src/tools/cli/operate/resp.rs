@@ -27,7 +27,7 @@ pub(crate) struct RespArgs {
     /// The address on which to listen for clients. A non-loopback address needs a password and TLS
     #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:6379")]
     listen: Host,
-    /// A file whose first line is the password
+    /// A file whose first line is the password. A gateway with --secrets needs one
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
     /// The certificate chain, in PEM. Needs a build with `--features tls`

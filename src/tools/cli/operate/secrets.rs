@@ -4,7 +4,6 @@ use super::say;
 use anyhow::{Context as _, Result, ensure};
 use dynamo_transport::encryption::{MAX_LIVE, Role, Secret, Secrets};
 use std::io::Write as _;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -66,15 +65,6 @@ pub(crate) fn run(args: SecretsArgs) -> Result<ExitCode> {
         say(format_args!("Give the files out, and restart each node and client{then}.\n"))?;
     }
     Ok(ExitCode::SUCCESS)
-}
-
-/// Returns a warning if every user of this machine may read or change the secrets file. Access by
-/// the file's group gives no warning, because containers receive their secrets that way.
-pub(super) fn exposure(file: &Path) -> Option<String> {
-    let (found, name) = (std::fs::metadata(file).ok()?, file.display());
-    let is_exposed = found.is_file() && found.permissions().mode() & 0o006 != 0;
-    is_exposed
-        .then(|| format!("the secrets in {name} are open to all users; use `chmod o-rw {name}`"))
 }
 
 /// Replaces `file` atomically with `text`. Only the file's owner can read the new file.

@@ -129,7 +129,7 @@ struct Site {
 
 impl Site {
     fn respond(&self, request: &Request) -> Response {
-        if let Some(refusal) = request.refuse_other_sites(self.address.port()) {
+        if let Some(refusal) = request.refuse_other_sites() {
             return refusal;
         }
         match (&request.method[..], &request.path[..]) {

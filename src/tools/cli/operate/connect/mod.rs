@@ -93,9 +93,6 @@ pub(super) fn host(text: &str) -> Result<Host, String> {
 }
 
 fn secrets(file: &str) -> Result<Secrets, String> {
-    if let Some(warning) = super::secrets::exposure(file.as_ref()) {
-        super::tell(format_args!("warning: {warning}"));
-    }
     Secrets::read(file.as_ref()).map_err(|error| format!("{error:#}"))
 }
 

@@ -95,9 +95,6 @@ pub(crate) fn run(args: NodeArgs) -> Result<ExitCode> {
     // Read the secrets file now, so that an invalid file gives the exit code for bad input. That
     // code tells a supervisor not to restart the node.
     file.config.read_secrets()?;
-    if let Some(warning) = file.config.secrets.as_deref().and_then(super::secrets::exposure) {
-        tracing::warn!("{warning}");
-    }
     let name = file.config.name().to_owned();
     let failed = |error: &dyn Display| {
         match args.json {

@@ -2,7 +2,7 @@
 
 use dynamo_http::{self as http, Request, Response};
 use dynamo_udp::Probe;
-use std::net::TcpListener;
+use std::net::{SocketAddr, TcpListener};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -13,8 +13,20 @@ const STUCK: Duration = Duration::from_secs(5);
 /// Starts a thread that serves the monitoring endpoints until the process exits. `probe` is unset
 /// while the node is still loading its data.
 pub(super) fn serve(listener: TcpListener, probe: Arc<OnceLock<Probe>>) {
-    let respond = move |request: &Request| respond(request, probe.get());
+    // Scrapers on other machines reach the node under names that it does not know.
+    let is_local = listener.local_addr().is_ok_and(|address| address.ip().is_loopback());
+    let respond = move |request: &Request| {
+        let refusal =
+            if is_local && names_a_site(request) { request.refuse_other_sites() } else { None };
+        refusal.unwrap_or_else(|| respond(request, probe.get()))
+    };
     std::thread::spawn(move || http::serve(&listener, 0, &AtomicBool::new(false), respond));
+}
+
+/// Whether the request has a name in its `Host` header. A web page can reach this server only under
+/// a name of its own site (DNS rebinding), and not under an address such as `127.0.0.2`.
+fn names_a_site(request: &Request) -> bool {
+    request.header("Host").is_some_and(|host| host.parse::<SocketAddr>().is_err())
 }
 
 fn respond(request: &Request, probe: Option<&Probe>) -> Response {

@@ -31,6 +31,9 @@ pub(super) struct Large {
     /// The number of this worker's line in HOSTFILE, counted from 0. Worker 0 prints the result
     #[arg(long, value_name = "I", requires = "workers")]
     worker: Option<usize>,
+    /// A file of `dynamo secrets`, the same for all workers. They need one unless all are on loopback
+    #[arg(long, value_name = "FILE", requires = "worker")]
+    secrets: Option<PathBuf>,
 }
 
 #[derive(Clone)]

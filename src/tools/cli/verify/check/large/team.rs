@@ -5,11 +5,21 @@ use crate::{BAD_USAGE, is_interrupted, tell};
 use anyhow::Context as _;
 use dynamo_models::check::CheckError;
 use dynamo_models::search::{SpillError, Team};
-use dynamo_workers::{Children, Hosts, internal};
+use dynamo_transport::encryption::{Role, Secrets};
+use dynamo_workers::{Children, Hosts, WorkersKey, internal};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 impl Large {
+    /// Returns the workers' key, which comes from all secrets in the file of `--secrets`.
+    fn key(&self) -> anyhow::Result<Option<WorkersKey>> {
+        let Some(file) = &self.secrets else { return Ok(None) };
+        let secrets = Secrets::read(file)?;
+        let all = secrets.of(Role::Member).chain(secrets.of(Role::Client));
+        let lines = String::from_iter(all.map(|secret| secret.line()));
+        Ok(Some(WorkersKey::of_secret(lines.as_bytes())))
+    }
+
     pub(super) fn in_team<T>(
         &self,
         workers: &Workers,
@@ -29,7 +39,7 @@ impl Large {
                 let hosts = Hosts::read(file)?;
                 let index =
                     index.context("say which line of the file this process is: --worker I")?;
-                (hosts.join(index, &mut waiting())?, Children::default())
+                (hosts.join(index, self.key()?, &mut waiting())?, Children::default())
             }
         };
         let deadline = time_limit.and_then(|limit| Instant::now().checked_add(limit));
