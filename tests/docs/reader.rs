@@ -148,7 +148,12 @@ fn command(program: &str, all: &Path, port: u16) -> Command {
     let mut command = Command::new(program);
     command.current_dir(all.join("folder")).env("PATH", path);
     command.env("DYNAMO_NODES", nodes.collect::<Vec<_>>().join(","));
-    command.env("HOME", all).env("TMPDIR", all).env("NO_COLOR", "1").env_remove("XDG_STATE_HOME");
+    command
+        .env("HOME", all)
+        .env("TMPDIR", all)
+        .env("NO_COLOR", "1")
+        .env_remove("XDG_STATE_HOME")
+        .env_remove("XDG_DATA_HOME");
     command
 }
 

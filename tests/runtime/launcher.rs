@@ -47,6 +47,7 @@ impl User {
     fn command(&self, arguments: &[&str]) -> Command {
         let mut command = crate::support::command("");
         command.args(arguments).env("XDG_STATE_HOME", self.folder.path());
+        command.env("XDG_DATA_HOME", self.folder.path());
         command.env("DYNAMO_NODES", format!("127.0.0.1:{}", self.port));
         command.stdin(Stdio::null());
         command
@@ -89,8 +90,12 @@ impl User {
     }
 
     fn start(&mut self, flags: &[&str]) {
+        self.launch(self.cluster_command(flags));
+    }
+
+    fn launch(&mut self, mut command: Command) {
         let log = File::create(self.log()).unwrap();
-        let child = self.cluster_command(flags).stdout(log).spawn().unwrap();
+        let child = command.stdout(log).spawn().unwrap();
         self.cluster = Some(child);
         let deadline = Instant::now() + PATIENCE;
         while !fs::read_to_string(self.log()).unwrap().contains("nodes are up") {
@@ -462,4 +467,27 @@ fn exit_codes_tell_a_missing_key_from_a_failure_and_one_node_from_the_cluster() 
     cluster.exits(3, "get missing");
     cluster.stop(0);
     cluster.exits(3, "get missing --timeout-ms 100");
+}
+
+#[test]
+fn the_same_command_finds_its_data_again_and_other_flags_do_not() {
+    let mut user = User::new();
+    let port = user.port.to_string();
+    let runs = [
+        (&[][..], None),
+        (&["--r", "1"], None),
+        (&["--temporary"], None),
+        (&["--temporary"], None),
+        (&[], Some("apples")),
+    ];
+    for (flags, expected) in runs {
+        user.launch(user.command(&[&["cluster", "--nodes", "3", "--port", &port], flags].concat()));
+        let (code, said) = user.run(&["get", "cart"]);
+        assert_eq!((code == Some(0)).then_some(said.as_str()), expected, "{flags:?}");
+        assert_eq!(user.run(&["put", "cart", "apples", "--replace"]).0, Some(0));
+        user.stop();
+    }
+    let folder = user.folder.path().join(format!("dynamo/clusters/3-nodes-{port}"));
+    assert!(folder.join("n0.toml").exists());
+    assert!(fs::read_to_string(user.log()).unwrap().contains(folder.to_str().unwrap()));
 }

@@ -43,7 +43,7 @@ const COMMON: [(&str, &str); 5] = [
     ("explore", "n r w quorum anti-entropy faults property encoding port"),
     ("trace", "n r w faults property"),
     ("promises", "n r w quorum config like faults show json"),
-    ("cluster", "nodes n r w quorum data port"),
+    ("cluster", "nodes n r w quorum data temporary port"),
 ];
 
 /// The headings under which `--help` groups the remaining options of the verbs in `COMMON`. Each

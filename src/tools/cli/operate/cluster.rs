@@ -22,15 +22,17 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Launch a cluster over UDP on this machine, one process per node.
 ///
-/// Ctrl-C stops it. With --data, the next start continues the same cluster, with the same nodes,
-/// quorums and versioning scheme. Nodes that joined later are not restarted: start them with
-/// `dynamo node`. Without --data the data is removed on exit, unless a second Ctrl-C forces the exit.
+/// Ctrl-C stops it, and the same command continues it with its data. Other flags start another
+/// cluster, in a folder of its own. With --data, the next start continues the cluster in that folder,
+/// with the same nodes, quorums and versioning scheme. Nodes that joined later are not restarted:
+/// start them with `dynamo node`.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 stopped by Ctrl-C, 1 the nodes do not start or all have exited, 64 bad usage or input.
 
 Examples:
   dynamo cluster
+  dynamo cluster --temporary
   dynamo cluster --nodes 3 --r 1 --w 3 --data /tmp/three --port 7500")]
 pub(crate) struct ClusterArgs {
     /// Number of nodes [default: 5]
@@ -39,9 +41,12 @@ pub(crate) struct ClusterArgs {
     #[command(flatten)]
     settings: SettingFlags,
     /// Folder for the data of all nodes
-    /// [default: a new one that is removed at the end]
+    /// [default: one for these flags, in ~/.local/share/dynamo/clusters]
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
+    /// Use a new folder, and remove it with all data at the end
+    #[arg(long, conflicts_with = "data")]
+    temporary: bool,
     /// Tell all nodes that --data was put back from a copy. They then fetch each other's data before
     /// their copies count for gets
     #[arg(long, requires = "data")]
@@ -56,12 +61,13 @@ pub(crate) struct ClusterArgs {
 }
 
 pub(crate) fn run(args: ClusterArgs) -> Result<ExitCode> {
-    let temporary = match &args.data {
-        Some(_) => None,
-        None => Some(tempfile::tempdir().context("cannot make a folder for the data")?),
+    let temporary = args.temporary.then(tempfile::tempdir).transpose();
+    let temporary = temporary.context("cannot make a folder for the data")?;
+    let folder = &match (&temporary, &args.data) {
+        (Some(temporary), _) => temporary.path().into(),
+        (None, Some(data)) => data.clone(),
+        (None, None) => args.default_folder()?,
     };
-    let folder = temporary.as_ref().map_or(args.data.as_deref(), |folder| Some(folder.path()));
-    let folder = folder.context("no data folder")?;
     if args.restored && !folder.join("n0.toml").exists() {
         bail!("{} holds no cluster; name the restored folder with --data", folder.display());
     }
@@ -83,6 +89,32 @@ pub(crate) fn run(args: ClusterArgs) -> Result<ExitCode> {
 }
 
 impl ClusterArgs {
+    /// Returns the user's folder for a cluster with these flags, such as `5-nodes-7400-r=1`. Its name
+    /// has every setting that differs from the default, so each cluster finds its own data again.
+    fn default_folder(&self) -> Result<PathBuf> {
+        let clusters = crate::user_folder("XDG_DATA_HOME", ".local/share")
+            .context("HOME is not set; name a folder with --data, or add --temporary")?;
+        let plan = self.plan(None, &clusters)?;
+        let mut name = format!("{}-nodes-{}", plan.nodes, plan.port);
+        let usual = Vec::from_iter(
+            Plan::default().cluster.entries().map(|(setting, value)| (setting.key, value)),
+        );
+        for (setting, value) in plan.cluster.entries() {
+            let entry = (setting.key, value);
+            if !usual.contains(&entry) {
+                name += &format!("-{}={}", entry.0, entry.1).replace('"', "");
+            }
+        }
+        // A journal must cover its cluster from the start, and a cluster remembers its journal.
+        if let Some(journal) = &plan.journal {
+            name += &format!(
+                "-journal={:08x}",
+                crc32fast::hash(journal.as_os_str().as_encoded_bytes())
+            );
+        }
+        Ok(clusters.join("clusters").join(name))
+    }
+
     /// Returns the configuration of the cluster to start. The flags override `living`, which is the
     /// configuration that an earlier run saved in `folder`, if there is one.
     fn plan(&self, living: Option<Plan>, folder: &Path) -> Result<Plan> {
