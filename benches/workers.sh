@@ -42,11 +42,12 @@ namespaces() {
     ip -n "$space" address add "10.0.0.$((worker + 1))/24" dev eth0
     ip -n "$space" link set eth0 up
   done
+  "$dynamo" secrets "$folder/private" > /dev/null
   for workers in 2 3 4; do
     seq -f '10.0.0.%g' $workers > "$folder/hosts"
     for worker in $(seq $((workers - 1)) -1 0); do
       ip netns exec "dynamo-$$-$worker" "$dynamo" check "${scenarios[@]}" --json \
-        --workers "$folder/hosts" --worker "$worker" > "$folder/found-$worker" &
+        --workers "$folder/hosts" --worker "$worker" --secrets "$folder/private/member.secrets" > "$folder/found-$worker" &
     done
     wait
     mv "$folder/found-0" "$folder/found"

@@ -168,7 +168,8 @@ fn a_never_says_if_it_may_need_an_old_session() {
 #[test]
 fn a_cause_names_no_bystander() {
     let leave = "faults.down = [2];membership.operators = [['leave 2@0', 'down 2@0']];search.delays = 1;\
-                 policy.moving-fallback = 'dropped';outcomes.'c0.1 = failed' = '?'";
+                 policy.moving-fallback = 'dropped';policy.moving-coordinator = 'any-owner';\
+                 outcomes.'c0.1 = failed' = '?'";
     let cause =
         |cluster, steps, rest| conclusions(&check(cluster, steps, rest))[0].cause().unwrap();
     let said = cause("nodes = 3, n = 2, r = 1, w = 2", "put k@0", leave);

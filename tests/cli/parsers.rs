@@ -104,7 +104,7 @@ fn no_mutated_text_makes_its_reader_panic() {
     let mut panics = Vec::new();
     for (name, samples, step, takes) in readers(&cluster) {
         let file = cluster.folder().join(name);
-        fs::write(&file, &samples[0]).unwrap();
+        dynamo_text_files::private::write(&file, samples[0].as_bytes()).unwrap();
         assert!(takes(&file), "{name} needs a valid sample");
         for seed in seeds(200, 12_000).step_by(step) {
             let mut mutator = Mutator::new(seed);

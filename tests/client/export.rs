@@ -253,7 +253,9 @@ fn a_scan_does_without_one_node_and_not_without_w() {
     cluster.kill(3);
     let said = cluster.succeeds("keys --timeout-ms 1500");
     assert!(said.lines().count() == KEYS + 1 && said.contains("read without n3"), "{said}");
-    assert!(cluster.exits(1, "import in --timeout-ms 1500").contains("go on with --from-line 1"));
+    let new = (0..50).map(|key| format!("{{\"key\":\"new{key}\",\"values\":[\"v\"]}}\n"));
+    fs::write(cluster.folder().join("new"), String::from_iter(new)).unwrap();
+    assert!(cluster.exits(1, "import new --timeout-ms 1500").contains("go on with --from-line 1"));
     // n2 loses its disk, and cannot fetch all its data while n3 is down. `dynamo keys` must then
     // fail, and its error must mention both nodes.
     cluster.kill(2);

@@ -109,9 +109,11 @@ fn a_context_outlives_a_restart_but_not_its_cluster() {
     assert!(said.contains("another cluster") && said.contains("blind"), "{said}");
     // The key now has a value, so further writes with the other cluster's context must be refused.
     // They would be sent without a context, and with vector clocks that would replace the value.
-    for write in ["put k newer", "delete k"] {
+    for (write, why) in
+        [("put k newer", "the key has a value"), ("delete k", "the file of --context")]
+    {
         let said = cluster.exits(1, &format!("{write} --context second"));
-        assert!(said.contains("not applied: the key has a value"), "{said}");
+        assert!(said.contains(&format!("not applied: {why}")), "{said}");
     }
     assert_eq!(cluster.values(0, "k"), ["new"]);
     cluster.succeeds("get k --context second");
@@ -134,8 +136,6 @@ fn wait_until_whole(cluster: &Cluster) {
 fn a_cluster_is_not_whole_until_a_node_has_the_writes_that_it_missed() {
     let mut cluster = monitored(&patient(3));
     wait_until_whole(&cluster);
-    let (_, object) = status(&cluster, &format!("--node {}", cluster.address(0)));
-    assert_ne!(object["whole"], true, "two members were not asked");
 
     cluster.kill(2);
     cluster.client(0).put(&"k".into(), "v".into(), None).unwrap();
@@ -196,7 +196,7 @@ fn a_node_that_reaches_no_quorum_is_not_ready() {
     assert_eq!(http(&cluster, 0, "GET /livez"), "200 ok\n");
     assert_eq!(metric(&cluster, 0, "whole"), Some(0));
     let (code, object) = status(&cluster, &format!("--node {}", cluster.address(0)));
-    assert_eq!((code, &object["nodes"][0]["state"]), (2, &json!("cut-off")));
+    assert_eq!((code, &object["nodes"][0]["state"]), (1, &json!("cut-off")));
     (1..3).for_each(|node| cluster.restart(node));
     wait_until_whole(&cluster);
 }

@@ -300,7 +300,8 @@ fn a_name_that_does_not_resolve_is_a_node_that_does_not_answer() {
         let said = cluster.succeeds(&format!("{verb} {nodes}"));
         assert!(said.contains(&format!("the host name {NO_HOST} does not resolve")), "{said}");
     }
-    for verb in ["get k --no-context", "put k v --no-context", "keys", "bench", "status"] {
+    cluster.exits(3, &format!("get k --no-context --timeout-ms 100 --node {NO_HOST}"));
+    for verb in ["put k v --no-context", "keys", "bench", "status"] {
         cluster.exits(1, &format!("{verb} --timeout-ms 100 --node {NO_HOST}"));
     }
     for flags in ["", " --json", " --wait 0"] {

@@ -22,7 +22,7 @@ fn a_level_decides_whether_a_request_needs_the_dead_node() {
     let mut cluster = Cluster::start_plan(&patient(3));
     cluster.succeeds("put k v --w all");
     assert_eq!(cluster.succeeds("get k --r ALL --pr 3"), "v");
-    assert!(cluster.exits(1, "get k --r 4").contains("too few replicas for this level"));
+    assert!(cluster.exits(3, "get k --r 4").contains("too few replicas for this level"));
     assert!(cluster.exits(1, "put k v --pw 4").contains("not applied"));
     assert!(cluster.exits(64, "get k --r most").contains("level `most` is unknown"));
     cluster.kill(1);

@@ -132,8 +132,8 @@ fn the_operator_confirms_the_layout_when_no_member_can() {
     let mut cluster = Cluster::start(2, 2, 1, 1);
     (0..2).for_each(|node| wipe(&mut cluster, node));
     cluster.restart(0);
-    for request in ["get k", "put k v", "delete k --replace"] {
-        let said = cluster.exits(1, &format!("{request} --node {}", cluster.address(0)));
+    for (code, request) in [(3, "get k"), (1, "put k v"), (1, "delete k --replace")] {
+        let said = cluster.exits(code, &format!("{request} --node {}", cluster.address(0)));
         assert!(said.contains("confirms its layout; start the other members (n1)"), "{said}");
     }
     cluster.obeyed(0, &["up", "n0"]);

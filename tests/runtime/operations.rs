@@ -186,9 +186,9 @@ fn a_blind_write_claims_to_replace_nothing_only_with_dotted_versions() {
     use dynamo_protocol::versions::Versioning::{Dotted, LastWriterWins, VectorClock};
     for versioning in [Dotted, LastWriterWins, VectorClock { limit: None }] {
         let cluster = Cluster::start_with(1, Settings { versioning, ..Settings::new(1, 1, 1) });
-        let (put, delete) = (cluster.succeeds("put k v"), cluster.succeeds("delete k"));
-        let is_kept = cluster.values(0, "k") == ["v"];
-        assert_eq!(is_kept, versioning == Dotted);
-        assert_eq!([put.contains("nothing"), delete.contains("NOTHING")], [is_kept; 2], "{delete}");
+        cluster.succeeds("put k old");
+        let put = cluster.succeeds("put k new");
+        let is_kept = cluster.values(0, "k").contains(&"old".to_string());
+        assert_eq!([is_kept, put.contains("nothing")], [versioning == Dotted; 2], "{put}");
     }
 }

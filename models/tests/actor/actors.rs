@@ -87,7 +87,9 @@ fn both_encodings_give_the_same_verdicts_and_lengths() {
         assert_eq!(actors.judgements.len(), cluster.judgements.len());
         for (theirs, ours) in actors.findings().zip(cluster.findings()) {
             assert_eq!(theirs.status, ours.status, "{name}: {theirs}");
-            assert!(theirs.trace.as_ref().is_none_or(|trace| trace.refutes()), "{name}: {theirs}");
+            if theirs.status == Status::Refuted {
+                assert!(theirs.trace.as_ref().unwrap().refutes(), "{name}: {theirs}");
+            }
             assert!(
                 ours.name == "converges" || theirs.to_string() == ours.to_string(),
                 "{name}: {theirs}"

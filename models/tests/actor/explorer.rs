@@ -76,9 +76,8 @@ fn a_panic_of_the_model_ends_the_serving() {
     let listener = listen(([127, 0, 0, 1], 0).into()).expect("a free port");
     let address = listener.local_addr().expect("an address");
     IS_SERVING.store(true, Ordering::SeqCst);
-    let server = thread::spawn(move || explorer.serve(listener));
     let _page = ask(address, "/.states/1/0");
-    let end = server.join().expect("serve returns");
+    let end = explorer.serve(listener);
     assert!(matches!(end, ExplorerError::Stopped(_)), "{end}");
     assert!(end.to_string().starts_with("the Explorer has stopped unexpectedly"), "{end}");
 }

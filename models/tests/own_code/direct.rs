@@ -29,9 +29,21 @@ const CONDITIONS: [&str; 4] = ["0", "1", "2", "3"];
 struct Client {
     seen: Seen,
     contexts: BTreeMap<&'static str, Context>,
+    /// The keys that were read, and have been neither put nor deleted since.
+    just_read: BTreeSet<&'static str>,
     session: u64,
-    /// The open request: its id, its key, and whether it is a get.
-    waiting: Option<(RequestId, &'static str, bool)>,
+    sent: u64,
+    /// The open request: its id, its key, and its purpose.
+    waiting: Option<(RequestId, &'static str, Purpose)>,
+}
+
+#[derive(Clone, Copy, Hash, PartialEq)]
+enum Purpose {
+    Get,
+    /// The get with which a delete begins. The application does not see its answer.
+    GetForDelete,
+    Put,
+    Delete,
 }
 
 /// One state of the search. Nodes and messages are stored as indexes into the tables of [`Plain`].
@@ -108,12 +120,15 @@ impl Plain {
         let client = &world.clients[number];
         let write =
             |key, value| Operation::Put { context: client.contexts.get(key).cloned(), value };
-        let (key, operation) = match *call {
-            Call::Get(key) => (key, Operation::Get),
-            Call::Put(key, value) => (key, write(key, Some(Value::from(value)))),
-            Call::Delete(key) => (key, write(key, None)),
+        let (key, operation, purpose) = match *call {
+            Call::Get(key) => (key, Operation::Get, Purpose::Get),
+            Call::Put(key, value) => (key, write(key, Some(Value::from(value))), Purpose::Put),
+            Call::Delete(key) if client.just_read.contains(key) => {
+                (key, write(key, None), Purpose::Delete)
+            }
+            Call::Delete(key) => (key, Operation::Get, Purpose::GetForDelete),
         };
-        let (is_get, sequence) = (operation == Operation::Get, client.seen.len() as u64 + 1);
+        let (is_get, sequence) = (operation == Operation::Get, client.sent + 1);
         let id = RequestId { client: ClientId(number as u64 + 10 * client.session), sequence };
         let (writes, mut all) = (world.writes + u64::from(!is_get), Vec::new());
         let ambient = Ambient { stamp: Stamp(writes), epoch: Epoch(10 * number as u64 + sequence) };
@@ -121,8 +136,12 @@ impl Plain {
         for (node, is_lost) in [(0, false), (1, false), (0, true), (1, true)] {
             let mut after = World { writes, ..world.clone() };
             let client = &mut after.clients[number];
+            client.sent = sequence;
+            if purpose == Purpose::Put {
+                client.just_read.remove(key);
+            }
             if !is_lost {
-                client.waiting = Some((id, key, is_get));
+                client.waiting = Some((id, key, purpose));
             } else if world.may_lose {
                 client.seen.push(Err(if is_get {
                     Failed::NotApplied
@@ -159,7 +178,7 @@ impl Plain {
         for (id, answer) in answers {
             let is_its = |client: &&mut Client| client.waiting.is_some_and(|open| open.0 == *id);
             let Some(client) = world.clients.iter_mut().find(is_its) else { continue };
-            let (_, key, _) = client.waiting.take().unwrap();
+            let (_, key, purpose) = client.waiting.take().unwrap();
             let (siblings, context) = match answer {
                 Answer::Found { siblings, context, .. } => (&siblings[..], Some(context)),
                 Answer::NotFound { context, .. } => (&[][..], Some(context)),
@@ -171,7 +190,13 @@ impl Plain {
                 siblings.iter().filter_map(|it| Some(it.value.as_ref()?.to_string())),
             );
             values.sort();
-            client.seen.push(Ok(values));
+            match purpose {
+                Purpose::Get | Purpose::GetForDelete => client.just_read.insert(key),
+                Purpose::Put | Purpose::Delete => client.just_read.remove(key),
+            };
+            if purpose != Purpose::GetForDelete {
+                client.seen.push(Ok(values));
+            }
         }
     }
 

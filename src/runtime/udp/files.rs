@@ -3,6 +3,7 @@
 use dynamo_server::storage::files::Files;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
+use std::hash::{BuildHasher as _, RandomState};
 use std::io::{Error, Result};
 use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
@@ -60,8 +61,11 @@ impl LogFiles {
         let Some((&last, file)) = self.open.last_key_value() else { return Ok(true) };
         let (old, new) = (path(&self.folder, last), self.folder.join("renewed"));
         let length = file.metadata()?.len() as usize;
+        // Keep only a hash of the first read, because the node reserves memory for only one file.
+        let hasher = RandomState::new();
+        let first = hasher.hash_one(self.read_what_is_readable(last, length).0);
         let (bytes, is_whole) = self.read_what_is_readable(last, length);
-        if !is_whole || self.read_what_is_readable(last, length).0 != bytes {
+        if !is_whole || hasher.hash_one(&bytes) != first {
             return Ok(false);
         }
         if dynamo_text_files::private::write(&new, &bytes).is_err() {

@@ -1,10 +1,10 @@
 //! Watches how much more memory a node can get, because all keys stay in memory and a failed
 //! allocation aborts the process.
 //!
-//! The node keeps a *reserve* for requests in flight and for its next start. Below the reserve it
-//! refuses new keys, but still overwrites and deletes the keys that it has. These writes add a
-//! little memory too, so below half of the reserve the node refuses all writes. It always answers
-//! gets.
+//! The node sets aside the memory that its next start needs to read a log file. Beyond that, it
+//! keeps a *reserve* for requests in flight. Below the reserve it refuses new keys, but still
+//! overwrites and deletes the keys that it has. These writes add a little memory too, so below half
+//! of the reserve the node refuses all writes. It always answers gets.
 
 use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::Key;
@@ -27,15 +27,16 @@ pub(super) enum Headroom {
 }
 
 impl Headroom {
-    /// Measures the memory again, and logs a change.
-    pub(super) fn look(&mut self) {
+    /// Measures the memory again, and logs a change. `start_bytes` is how much more memory the node
+    /// needs to start than to run.
+    pub(super) fn look(&mut self, start_bytes: u64) {
         let root = Path::new("/");
         let limits = [dynamo_memory::available(root), dynamo_memory::left_in_process(root)];
         let (Some(left), Some(used)) = (limits.into_iter().flatten().min(), dynamo_memory::taken())
         else {
             return;
         };
-        let next = self.after(left, used);
+        let next = self.after(left.saturating_sub(start_bytes), used);
         if std::mem::replace(self, next) == next {
             return;
         }

@@ -8,10 +8,12 @@
 //!
 //! To the core, a node that is short of **memory** has a full disk too (`memory.rs`).
 
+use crate::files::LogFiles;
 use crate::memory::Headroom;
 use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::Key;
 use dynamo_protocol::message::{AnyLayout, Message, Operation, SameLayout};
+use dynamo_server::storage::Log;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -81,12 +83,12 @@ impl Room {
     }
 
     /// Checks the free space and the memory, if the last check is old enough.
-    pub(super) fn look(&mut self, folder: &Path) {
+    pub(super) fn look(&mut self, folder: &Path, log: &Log<LogFiles>) {
         if self.looked.is_some_and(|looked| looked.elapsed() < LOOK_EVERY) {
             return;
         }
         self.looked = Some(Instant::now());
-        self.memory.look();
+        self.memory.look(log.longest_file_bytes());
         // If the file system does not report its free space, the node notices a full disk only when
         // a write fails.
         if let Some(free_mib) = free_mib(folder) {

@@ -21,7 +21,7 @@ const SECTIONS: [(&str, &str); 6] = [
 
 /// Pairs of verbs that are easy to confuse, each with a sentence on how they differ. The sentence
 /// appears in the help of both verbs, and in `dynamo --help`.
-const RELATED: [([&str; 2], &str); 3] = [
+const RELATED: [([&str; 2], &str); 4] = [
     (
         ["explore", "web"],
         "`explore` is Stateright's page for one scenario; `web` is our page for comparing settings.",
@@ -30,9 +30,10 @@ const RELATED: [([&str; 2], &str); 3] = [
         ["theorems", "prove"],
         "`theorems` model-checks the code in small clusters; `prove` proves an abstract model of any size.",
     ),
+    (["export", "backup"], "`backup` is another name for `export`."),
     (
         ["import", "restore"],
-        "Both load a file of `export` (or `backup`), but only `restore` undoes deletes and puts.",
+        "Both load a file of `export`, but only `restore` undoes deletes and puts.",
     ),
 ];
 
@@ -58,7 +59,7 @@ const HEADINGS: [(&str, &str); 7] = [
     ("Output", "print table json coverage every journal outcomes why verbose unfold"),
     ("Search", "delays encoding engine reductions search"),
     ("Limits", "fail-fast quick timeout max-states max-memory jobs threads"),
-    ("Large searches", "checkpoint spill workers worker shard"),
+    ("Large searches", "checkpoint spill workers worker secrets shard"),
 ];
 
 /// Returns the definition of the command line, with its help texts laid out.

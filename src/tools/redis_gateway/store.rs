@@ -25,7 +25,6 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use dynamo_client::{Client, ClientError, Context, Key, Put, PutError, Read, Value, internal};
 use dynamo_protocol::membership::LayoutHash;
 use dynamo_protocol::message::Refusal;
-use dynamo_protocol::versions::Written;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};

@@ -22,6 +22,15 @@ fn pass_stages(scene: &mut Scene) {
     stages(scene).iter().for_each(|stage| drop(scene.town.tell(0, 1, stage)));
 }
 
+/// n0 begins the put while data moves, because in the next stage it would forward the put.
+fn pass_stages_with_an_open_put(scene: &mut Scene) {
+    let [proposed, moving, reading] = stages(scene);
+    scene.town.tell(0, 1, &proposed);
+    scene.town.tell(0, 1, &moving);
+    scene.town.ask(0, scene.put(1));
+    scene.town.tell(0, 1, &reading);
+}
+
 #[test]
 fn an_old_owner_gives_up_its_copy_when_all_is_over_and_not_before() {
     let mut scene = usual();
@@ -58,8 +67,7 @@ fn a_copy_that_is_to_go_is_gone_when_its_key_comes_back_to_a_node_that_is_not_wa
 #[test]
 fn a_copy_that_a_put_under_way_needs_stays_for_so_long() {
     let mut scene = usual();
-    pass_stages(&mut scene);
-    scene.town.ask(0, scene.put(1));
+    pass_stages_with_an_open_put(&mut scene);
     let effects = scene.town.tell(0, 1, &scene.moved);
     assert_eq!(replicas_asked(&effects), [1, 2]);
     assert!(timers(&scene.town.fire(0, Timer::Settle)).contains(&SETTLE));
@@ -194,8 +202,7 @@ fn readdressing(settled: &Membership) -> [Membership; 4] {
 #[test]
 fn the_next_change_ends_a_cleanup_that_waits_for_a_put() {
     let mut scene = usual();
-    pass_stages(&mut scene);
-    scene.town.ask(0, scene.put(1));
+    pass_stages_with_an_open_put(&mut scene);
     scene.town.tell(0, 1, &scene.moved);
     let [proposed, moving, ..] = readdressing(&scene.moved);
     scene.town.tell(0, 1, &proposed);

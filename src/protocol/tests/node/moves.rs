@@ -414,13 +414,14 @@ fn the_last_stage_waits_for_old_forwards_to_a_down_node_and_makes_no_new_one() {
     let (reading, moved) = (moving.advance(), moving.advance().advance());
     let mut scene = Scene { town, key, founding, moving, reading, moved };
     let (early, late) = (scene.put(1), scene.put(2));
+    scene.town.ask(0, early.clone());
+    scene.town.network.clear();
     for source in [1, 3] {
         scene.town.tell(source, 0, &scene.moving);
         scene.town.tell(0, source, &scene.moving);
         scene.town.fire(0, Timer::Exchange(NodeId(source)));
     }
     scene.town.deliver_all();
-    scene.town.ask(0, early.clone());
     scene.town.tell(0, 1, &scene.reading);
     scene.town.ask(0, late.clone());
     let forwarded = |to| Vec::from_iter(scene.town.node(0).forwarded_to(NodeId(to)));

@@ -261,15 +261,20 @@ impl<S: Store> Server<S> {
             observed: Observed::default(),
             node,
         };
-        server.follow_membership();
-        if !server.node.is_member() {
+        server.start(effects);
+        server
+    }
+
+    /// Performs the `effects` of the core's start.
+    fn start(&mut self, effects: Effects) {
+        self.follow_membership();
+        if !self.node.is_member() {
             tracing::info!(
                 "{} is not a member: it refuses requests until `dynamo admin join` adds it",
-                server.me.name
+                self.me.name
             );
         }
-        server.perform(effects);
-        server
+        self.perform(effects);
     }
 
     pub fn node(&self) -> &Node<S> {

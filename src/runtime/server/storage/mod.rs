@@ -133,6 +133,12 @@ impl<F: Files> Log<F> {
         self.is_buffered
     }
 
+    /// Returns the length of the longest file. [`Log::open`] needs this much memory besides the
+    /// index, because it reads each file as a whole.
+    pub fn longest_file_bytes(&self) -> u64 {
+        self.sealed.values().copied().fold(self.end, u64::max)
+    }
+
     /// Begins a new generation of the log, for a new store or for a store that has lost commits.
     /// The log keeps using the same files.
     pub fn begin_generation(&mut self, life: Generation) {

@@ -85,7 +85,7 @@ impl Disk {
     /// Sets how many MiB must stay free. With less, [`Store::is_full`] returns true.
     pub fn reserve(&mut self, mib: u64) {
         self.room.reserve(mib);
-        self.room.look(&self.folder);
+        self.room.look(&self.folder, &self.log);
     }
 
     /// Runs one step of log compaction if the disk is full. Normally commits drive compaction, but
@@ -152,7 +152,7 @@ impl Disk {
     /// send anything then.
     pub fn commit(&mut self) -> Result<usize, DiskError> {
         self.check()?;
-        self.room.look(&self.folder);
+        self.room.look(&self.folder, &self.log);
         #[cfg(feature = "museum")]
         if self.postpones_commit() {
             return Ok(0);

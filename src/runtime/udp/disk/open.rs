@@ -82,7 +82,7 @@ impl Disk {
             _lock: lock,
         };
         disk.room.reserve_for_deletes(reserve_mib);
-        disk.room.look(folder);
+        disk.room.look(folder, &disk.log);
         Ok(disk)
     }
 }

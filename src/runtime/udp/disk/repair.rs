@@ -82,7 +82,7 @@ fn patch(
 ) -> Result<Log<LogFiles>> {
     let path = folder.join(DAMAGED_BYTES);
     let mut saved =
-        dynamo_text_files::private::open(path, File::options().append(true).create(true))?;
+        dynamo_text_files::private::open(&path, File::options().append(true).create(true))?;
     let length = saved.metadata()?.len();
     // If saving fails, truncate the file to its old length. The incomplete copy would otherwise
     // keep the disk full.

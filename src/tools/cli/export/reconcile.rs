@@ -7,7 +7,7 @@ use dynamo_protocol::versions::{
 use std::collections::BTreeSet;
 
 /// The siblings of a key. `None` stands for a tombstone.
-pub type Values = BTreeSet<Option<Value>>;
+pub(crate) type Values = BTreeSet<Option<Value>>;
 
 /// What one line of a file says about its key.
 #[derive(Debug)]

@@ -40,7 +40,6 @@ Exit codes: 0 found, 1 the key has no value, 2 a file or a pipe got nothing beca
 has failed, 64 bad usage or input.
 
 Examples:
-  dynamo get cart
   dynamo get photo > cat.jpg
   n=$(dynamo get count --context seen) && dynamo put count $((n + 1)) --context seen
   dynamo get cart --r all --json --node 127.0.0.1:7402")]

@@ -145,16 +145,8 @@ fn write(
     if connect.json {
         say(format_args!("{}\n", as_json(&written, blind)))?;
     } else {
-        let has_dots = || connect.layout_at(client.node())?.has_dots();
         match &written {
-            Ok(replicas) => {
-                let at = replicas::worth_telling(replicas, connect.verbose);
-                let stored = at.map_or("stored".into(), |at| format!("stored at {at}"));
-                tell(if blind { blind_text(&stored, has_dots()) } else { stored });
-                if blind && !std::io::stdout().is_terminal() && connect.has_no_context_flag() {
-                    tell("to replace only what a get has read, give both the same --context FILE");
-                }
-            }
+            Ok(replicas) => tell_stored(connect, &client, replicas, blind),
             Err(error) => tell(error),
         }
     }
@@ -164,6 +156,19 @@ fn write(
         tell(warning);
     }
     Ok(if written.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// Says that the write is stored. A `blind` write has sent no context.
+fn tell_stored(connect: &ConnectArgs, client: &Client, replicas: &Replicas, blind: bool) {
+    let at = replicas::worth_telling(replicas, connect.verbose);
+    let stored = at.map_or("stored".into(), |at| format!("stored at {at}"));
+    if !blind {
+        return tell(stored);
+    }
+    tell(blind_text(&stored, connect.layout_at(client.node()).and_then(|at| at.has_dots())));
+    if !std::io::stdout().is_terminal() && connect.has_no_context_flag() {
+        tell("to replace only what a get has read, give both the same --context FILE");
+    }
 }
 
 /// What the last get of a key in this terminal has shown.

@@ -72,7 +72,7 @@ pub(crate) fn run(args: WebArgs) -> anyhow::Result<ExitCode> {
     let real =
         |plan: &Plan| playground::start(plan, &INTERRUPTED).map_err(|error| format!("{error:#}"));
     let clusters = Clusters::with_real(Box::new(real));
-    let site = Site { address, page: page(Engine::Server), clusters, turns: Mutex::default() };
+    let site = Site { page: page(Engine::Server), clusters, turns: Mutex::default() };
     http::serve(&listener, MAX_QUESTION, &INTERRUPTED, |request| site.respond(request));
     // Stop the clusters that the web page has started. For clusters of real node processes, this
     // also deletes their data.
@@ -118,7 +118,6 @@ fn open(address: &str) {
 }
 
 struct Site {
-    address: SocketAddr,
     page: String,
     clusters: Clusters,
     /// For each open browser page, the highest navigation counter that it has sent. A page

@@ -84,14 +84,14 @@ fn a_clean_stop_leaves_no_forwarded_put_in_doubt() {
 #[test]
 fn a_removed_node_is_stranded_by_the_file_that_it_has_read() {
     // This situation is rare. It needs the three procedures below in quick succession, and the seed
-    // 105.
+    // 98.
     let mut simulation = read("reaping.toml");
     let (setup, changes) = (&mut simulation.setup, simulation.changes.as_mut().unwrap());
     (setup.faults, setup.load.clients, setup.load.duration_ms) = (Faults::default(), 1, 40_000);
     (changes.every_ms, changes.replications) = (Some(1), Vec::new());
     changes.procedures =
         vec![Procedure::ReuseAddress, Procedure::BootRemoved, Procedure::MoveFounder];
-    let Outcome { violations, counts, .. } = simulation.run(105).unwrap();
+    let Outcome { violations, counts, .. } = simulation.run(98).unwrap();
     assert!(!violations.keys().any(|broken| simulation.setup.must_hold(*broken)), "{violations:?}");
     assert_eq!(counts["stranded"], 1);
 }
