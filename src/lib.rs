@@ -22,31 +22,43 @@
 //!
 //! | to | use |
 //! |---|---|
-//! | describe a cluster, its clients and faults | [`Scenario`], [`scenario`] |
-//! | check it, also with a property or a variant of your own | [`Check`], [`Property`], [`Snapshot`], [`check`] |
+//! | describe a cluster, its clients and faults | [`Scenario`] |
+//! | check it, also with a property or a variant of your own | [`Check`], [`Snapshot`], [`model::Disk`] |
+//! | read the result | [`Report`], [`Finding`], [`Status`], [`trace`] |
 //! | check your own application, and run it unchanged on real nodes | [`Application`], [`client::Store`] |
 //! | check, explore or spawn it with Stateright | [`actor`] |
-//! | step through the cluster model, or print a run | [`model`], [`trace`] |
 //! | search any Stateright model: in memory, on disk, on many machines | [`engine`] |
-//! | simulate a larger cluster with seeds | [`sim`] |
+//! | simulate a larger cluster with seeds | [`Simulation`] |
+//! | run a real node | [`NodeConfig`], [`UdpServer`] |
 //! | talk to real nodes | [`client`] |
 //! | read or drive the protocol itself | [`protocol`] |
 //!
 //! `docs/stateright.md` and `examples/` in the repository show more.
 
 pub use dynamo_protocol as protocol;
-pub use dynamo_udp::client;
+pub use dynamo_udp::{UdpServer, client, config::NodeConfig};
 #[cfg(feature = "verify")]
 pub use {
     dynamo_engine as engine,
-    dynamo_models::application::{self, Application},
-    dynamo_models::check::{Check, Encoding, Engine, Report, Status},
+    dynamo_models::application::Application,
+    dynamo_models::check::{Check, Encoding, Engine, Finding, Report, Status},
     dynamo_models::scenario::{Property, Scenario},
     dynamo_models::search::Limits,
-    dynamo_models::stateright::Snapshot,
-    dynamo_models::{check, cluster_model as model, scenario, stateright as actor, trace, why},
-    dynamo_simulator as sim,
+    dynamo_models::stateright::{self as actor, Snapshot},
+    dynamo_simulator::Simulation,
 };
+
+/// The parts of the checker's model that a variant of the protocol sees.
+#[cfg(feature = "verify")]
+pub mod model {
+    pub use dynamo_models::cluster_model::Disk;
+}
+
+/// One run of the model, and the searches that find one.
+#[cfg(feature = "verify")]
+pub mod trace {
+    pub use dynamo_models::trace::{Found, Trace, counterexample, example};
+}
 
 /// Asserts at compile time that a production build contains none of the deliberate bugs of the
 /// museum. If the assertion fails, another package in the same build has enabled the feature

@@ -5,6 +5,6 @@ use dynamo_allocator as _;
 
 fn main() -> std::process::ExitCode {
     #[cfg(feature = "verify")]
-    dynamo_engine::internal::RELEASE_MEMORY.get_or_init(|| dynamo_allocator::internal::release);
+    dynamo_engine::RELEASE_MEMORY.get_or_init(|| dynamo_allocator::release);
     dynamo_cli::main()
 }

@@ -1,7 +1,7 @@
 //! Runs the command `dynamo` for the tests.
 #![cfg_attr(not(feature = "verify"), allow(dead_code))]
 
-pub(crate) use dynamo_harness::internal::{Ended, command, finish};
+pub(crate) use dynamo_harness::commands::{Ended, command, finish};
 pub(crate) use dynamo_harness::*;
 
 use dynamo_protocol::ids::Key;

@@ -2,7 +2,7 @@
 //! `cargo test --features workers --test workers`. The script `benches/workers.sh` makes the
 //! comparison for the whole suite, also with workers in separate network namespaces.
 
-use dynamo_harness::internal::command;
+use dynamo_harness::commands::command;
 use dynamo_harness::wait_until;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;

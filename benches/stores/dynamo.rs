@@ -1,7 +1,7 @@
 //! Starts three nodes of this project's store.
 
 use super::servers::Servers;
-use dynamo_harness::internal::{command, finish};
+use dynamo_harness::commands::{command, finish};
 use dynamo_harness::wait_until;
 use dynamo_udp::local::Plan;
 use std::path::PathBuf;

@@ -1,6 +1,6 @@
 //! Starts and stops the server processes that the benchmark measures.
 
-use dynamo_harness::internal::finish;
+use dynamo_harness::commands::finish;
 use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};

@@ -20,7 +20,6 @@ pub mod json;
 pub mod message;
 pub mod model;
 pub mod node;
-#[doc(hidden)]
 pub mod plain;
 pub mod properties;
 pub mod search;

@@ -16,12 +16,12 @@ use crate::state::ActorState;
 use crate::state::history::{History, reaped};
 use crate::state::steps::{Slot, Steps};
 use dynamo_cluster_model::hashed::Hashed;
-use dynamo_cluster_model::internal::{DelayBound, is_dropped, model_like};
 use dynamo_cluster_model::placements::{Placements, has_changes};
 use dynamo_cluster_model::search::{self, Duty, Goal, Known, Marks, Space, Spent};
 use dynamo_cluster_model::{
     Action, ClusterModel, Disk, Event, ModelError, Packed, State, Variant, client_of,
 };
+use dynamo_cluster_model::{DelayBound, is_dropped, model_like};
 use dynamo_engine as engine;
 use dynamo_protocol::door::{Effect, Effects, Input};
 use dynamo_protocol::ids::{NodeId, RequestId};

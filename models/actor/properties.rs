@@ -99,7 +99,7 @@ impl UserProperty {
 
 impl Claim {
     pub(crate) fn all_of(cluster: &ClusterModel) -> Vec<Claim> {
-        if cluster.has_history() && cluster.scenario().sought().is_some() {
+        if cluster.has_history() && cluster.scenario().sought.is_some() {
             return vec![Claim::Outcome];
         }
         let can_judge = |it: &Property| *it == Property::Converges || !it.is_about_continuations();

@@ -36,7 +36,6 @@ pub mod application;
 pub mod check;
 #[cfg(feature = "stateright")]
 mod explorer;
-#[doc(hidden)]
 mod guarantees;
 mod ideal_store;
 #[cfg(feature = "stateright")]
@@ -45,7 +44,6 @@ pub mod stateright;
 #[doc(inline)]
 pub use analyses::why;
 pub use dynamo_cluster_model::{self as cluster_model, search};
-#[doc(hidden)]
 pub use dynamo_engine::clock;
 pub use dynamo_scenario as scenario;
 
@@ -58,5 +56,4 @@ pub mod trace {
 /// A hash of the source code of the protocol, the search engine and this crate. Checkpoints and
 /// cached results are reused only if this hash is unchanged, because different code may give
 /// different results.
-#[doc(hidden)]
 pub const SOURCES: &str = env!("DYNAMO_SOURCES");

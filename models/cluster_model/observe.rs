@@ -15,7 +15,6 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{Answer, Request};
 use dynamo_scenario::{Property, Subject};
 
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Seen {
     pub answers: Vec<Answer>,
@@ -27,7 +26,6 @@ pub struct Seen {
 impl ClusterModel {
     /// Whether `property` can be evaluated in one state, without the global order of client
     /// operations.
-    #[doc(hidden)]
     pub fn is_observable(property: Property) -> bool {
         let needs_history = matches!(
             property,
@@ -45,7 +43,6 @@ impl ClusterModel {
     /// Builds a state of the cluster model from these nodes, messages and clients. Evaluates each
     /// property that does not need the global order of operations. A wrong answer counts as a
     /// violation even if it was not the last answer.
-    #[doc(hidden)]
     pub fn observed(&self, nodes: Nodes, mut network: Network, clients: &[Seen]) -> State {
         network.sort();
         let mut state = self.blank(nodes, network);
@@ -69,7 +66,6 @@ impl ClusterModel {
 
     /// Returns the request that `client` sends next, after it has received `answers`. Returns
     /// `None` if the client has no request left.
-    #[doc(hidden)]
     pub fn next_request(&self, client: usize, answers: &[Answer]) -> Option<Request> {
         self.plan().step(client, answers.len())?;
         let mut state = self.blank(Nodes::new(), Network::new());

@@ -99,7 +99,6 @@ fn condition<M: Judged>(property: Question) -> Option<Condition<M>> {
     )
 }
 
-#[doc(hidden)]
 pub trait Judged:
     Model<State: Hash + Clone + PartialEq + Send + Sync, Action: Clone + PartialEq>
 {

@@ -60,7 +60,6 @@ impl Checkpoint {
 
     /// Makes the search write this checkpoint after every batch of states, with no minimum time
     /// between writes.
-    #[doc(hidden)]
     #[must_use]
     pub fn eager(self) -> Checkpoint {
         Checkpoint { is_eager: true, ..self }

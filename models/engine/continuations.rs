@@ -123,7 +123,6 @@ impl Continuations {
 /// Tries to show that the goal is unreachable from `state` without further faults. On success,
 /// returns the number of states visited, including `state`. Returns `None` if the goal is
 /// reachable, or if the search would visit more than `most` states.
-#[doc(hidden)]
 pub fn cut_off_within<S: Space>(space: &S, state: &S::State, most: usize) -> Option<usize> {
     let mut seen = HashSet::from([fingerprint(state)]);
     let mut work = vec![state.clone()];

@@ -100,7 +100,6 @@ impl Known {
 
     /// Sets the limits for nested searches. The time limit counts from `began`; the state and
     /// memory limits apply to each nested search separately.
-    #[doc(hidden)]
     pub fn keep_to(&mut self, limits: Limits, began: Instant) {
         self.limits = Some((limits, began));
     }

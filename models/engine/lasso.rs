@@ -136,7 +136,6 @@ impl Survey {
 
 /// Checks whether a run is a liveness counterexample (a lasso). If so, returns the number of
 /// actions before its cycle. `states` must have one more element than `actions`.
-#[doc(hidden)]
 pub fn stem<S: Space>(space: &S, states: &[&S::State], actions: &[&S::Action]) -> Option<usize> {
     let (last, is_off_goal) =
         (states.last()?, |state: &&S::State| space.goal(state) == Goal::Missed);
@@ -168,7 +167,6 @@ fn is_fair<S: Space>(space: &S, states: &[&S::State], cycle: &[&S::Action]) -> b
 
 /// Executes one fair run from `start` (see [`fair_steps`]). Returns its actions if the run violates
 /// liveness. If the goal is unreachable from `start`, every fair run does so.
-#[doc(hidden)]
 pub fn fair_run<S: Space>(space: &S, start: &S::State) -> Option<Vec<S::Action>> {
     let (actions, is_lasso) = fair_steps(space, start);
     is_lasso.then_some(actions)
@@ -177,7 +175,6 @@ pub fn fair_run<S: Space>(space: &S, start: &S::State) -> Option<Vec<S::Action>>
 /// Executes one fair run from `start`, until the run ends or repeats. Among the actions that
 /// fairness requires, each step takes the one that has waited longest. Returns the actions, and
 /// whether the run violates liveness.
-#[doc(hidden)]
 pub fn fair_steps<S: Space>(space: &S, start: &S::State) -> (Vec<S::Action>, bool) {
     let (mut states, mut actions) = (vec![start.clone()], Vec::new());
     let (mut last_taken, mut visits) = (HashMap::new(), HashMap::new());

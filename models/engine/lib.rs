@@ -34,7 +34,6 @@
 
 mod breadth;
 mod checkpoint;
-#[doc(hidden)]
 pub mod clock;
 mod continuations;
 mod coverage;
@@ -43,8 +42,7 @@ mod expand;
 mod exploration;
 mod fairness;
 mod hash;
-#[doc(hidden)]
-pub mod internal;
+mod hooks;
 mod known;
 mod lasso;
 mod ledger;
@@ -67,6 +65,7 @@ pub use coverage::{Coverage, KINDS, Taken};
 pub use exploration::{Exploration, Progress, Stopped};
 pub use fairness::Duty;
 pub use hash::{fingerprint, long_fingerprint};
+pub use hooks::{HIDES_STATES, RELEASE_MEMORY};
 pub use known::Known;
 pub use lasso::{fair_run, fair_steps, stem};
 pub use limits::{Limits, ProcessMemory};

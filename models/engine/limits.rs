@@ -1,6 +1,6 @@
 //! The limits that stop a search before it has visited all states.
 
-use crate::internal::RELEASE_MEMORY;
+use crate::hooks::RELEASE_MEMORY;
 use crate::{Progress, STATE_BYTES, Stopped};
 use hashbrown::HashTable;
 use std::num::NonZero;
@@ -38,7 +38,6 @@ pub struct ProcessMemory {
 
 impl Limits {
     /// Returns a copy of these limits with half the time limit.
-    #[doc(hidden)]
     #[must_use]
     pub fn halved(self) -> Limits {
         Limits { time: self.time.map(|time| time / 2), ..self }
@@ -46,7 +45,6 @@ impl Limits {
 
     /// Returns the limit that the search has hit, if any. `growth_bytes` is memory that a hash
     /// table is about to allocate; it counts towards the process's memory limit.
-    #[doc(hidden)]
     pub fn met(
         &self,
         progress: &Progress,

@@ -20,7 +20,6 @@ impl ProcessMemory {
 
     /// Returns a limit of three quarters of the memory that is available now. `root` is the folder
     /// that contains `proc` and `sys`. It is `/`, except in tests.
-    #[doc(hidden)]
     pub fn of_machine(root: &Path) -> Option<ProcessMemory> {
         Some(ProcessMemory::limited_to(available(root)? / 4 * DEFAULT_QUARTERS))
     }

@@ -32,12 +32,10 @@ pub struct Search<'a, Q> {
 pub trait Query {
     /// The result of a search.
     type Answer;
-    #[doc(hidden)]
     type Space: Space;
 
     /// Computes the answer by calling `search` once for each pass. A pass is one search of one
     /// state space; a query may need several.
-    #[doc(hidden)]
     fn answer<E>(
         self,
         settings: Settings,
@@ -114,7 +112,6 @@ impl<'a, S: Space> Search<'a, SpaceQuery<'a, S>> {
 impl<'a, S: Space, P> Search<'a, SpaceQuery<'a, S, P>> {
     /// Like [`Search::space`], but the result identifies each property by the value that the
     /// function `name` returns for it.
-    #[doc(hidden)]
     pub fn named(space: &'a S, asked: Vec<Property>, name: fn(Property) -> P) -> Self {
         Search::of(SpaceQuery { space, asked, name })
     }
@@ -122,7 +119,6 @@ impl<'a, S: Space, P> Search<'a, SpaceQuery<'a, S, P>> {
     /// Treats every property as an invariant, so that the query can use a strategy that keeps no
     /// state graph, such as depth-first search. Such a search cannot find cycles. It refutes a
     /// liveness property only if the space itself reports that a state violates it.
-    #[doc(hidden)]
     pub fn without_graph(mut self) -> Self {
         self.query.asked.iter_mut().for_each(|it| it.kind = PropertyKind::Invariant);
         self

@@ -6,7 +6,6 @@ use std::thread;
 
 /// The number of threads for a parallel map. If it is 1, the calling thread does all the work, and
 /// no thread is started.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct Threads(usize);
 

@@ -14,7 +14,6 @@ const LONGEST: u64 = 128;
 const LOOK_EVERY: u64 = 16;
 
 /// One run from the initial state. It checks the invariants in every state.
-#[doc(hidden)]
 #[non_exhaustive]
 pub struct Walk<'a, S: Space> {
     pub space: &'a S,
@@ -58,7 +57,6 @@ impl<'a, S: Space> Walk<'a, S> {
 
 /// Picks one of `choices`, with a probability in proportion to its weight. `random` is the random
 /// number that decides. Returns `None` if the weights sum to zero.
-#[doc(hidden)]
 pub fn weighted<T: Clone>(choices: &[T], weight: impl Fn(&T) -> u64, random: u64) -> Option<T> {
     let mut sum = 0;
     let sums = Vec::from_iter(choices.iter().map(|choice| {

@@ -22,22 +22,17 @@
 
 #![warn(missing_docs)]
 
-/// Items for the other crates of this project. They are not an API, and may change in any version.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::invariants::recovery::NodeStep;
-    pub use crate::invariants::work::{Work, idle_work};
-    pub use crate::refinement::horizons::check_with_horizons;
-    pub use crate::refinement::reaping::Reaping;
-}
-#[doc(hidden)]
 mod invariants;
 mod ivy;
 mod prove;
 pub mod refinement;
 
+pub use invariants::recovery::NodeStep;
+pub use invariants::work::{Work, idle_work};
 pub use ivy::{Model, SyntaxError};
 pub use prove::{Failure, Obligation, Outcome, Proof, Solver, SolverError, Statement, Theorem};
+pub use refinement::horizons::check_with_horizons;
+pub use refinement::reaping::Reaping;
 
 use std::sync::LazyLock;
 

@@ -94,7 +94,7 @@ pub struct Ghost {
     pub uninformed: Puts,
     /// Every operation with its real-time order. Kept only for `linearizable`.
     pub history: Option<Vec<Operation>>,
-    pub(crate) notes: Option<Box<crate::internal::Notes>>,
+    pub(crate) notes: Option<Box<crate::notes::Notes>>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]

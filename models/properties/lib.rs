@@ -26,15 +26,11 @@
 
 extern crate alloc;
 
-#[doc(hidden)]
 pub mod bounded_history;
 pub mod clients;
-#[doc(hidden)]
 pub mod history;
-#[doc(hidden)]
-pub mod internal;
-#[doc(hidden)]
 pub mod linearizability;
+pub mod notes;
 mod property;
 
 pub use property::{Property, Subject};

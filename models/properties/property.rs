@@ -1,7 +1,4 @@
 //! The properties that the checker and the simulator evaluate, with their names and table headings.
-//!
-//! [`Property`] is part of the released API, so adding a variant would break users' code. Add a new
-//! invariant to `models/scenario_format/condition.rs` instead.
 
 use dynamo_protocol::named;
 
@@ -123,7 +120,6 @@ impl Property {
 
     /// Whether the property matters only to some applications, such as shopping carts. By default,
     /// a scenario checks such a property only if its clients behave like that application.
-    #[doc(hidden)]
     pub const fn is_of_application(self) -> bool {
         matches!(self, Property::NoSiblings | Property::NoLostItem | Property::NoReturnedItem)
     }

@@ -8,7 +8,6 @@ use super::{Move, Order, Problem, Scenario, ScenarioError, Schedule};
 use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
-use std::sync::Mutex;
 
 /// A client's request or an operator's command. The first number is the index of the client or
 /// operator. The second is the position in its list of steps or commands. Both count from 0.
@@ -19,10 +18,6 @@ pub enum Task {
     /// An operator's command. It ends when the layout change that it belongs to has finished.
     Command(usize, usize),
 }
-
-/// The `after` clauses of a scenario. In each pair, the first task starts only when the second task
-/// has ended.
-pub(crate) type Waits = &'static [(Task, Task)];
 
 /// Parses a step or a command, and discards its `after` clause. `read` parses the clauses later.
 pub(super) struct Bare<T>(pub(super) T);
@@ -93,7 +88,6 @@ impl fmt::Display for Task {
 /// Parses and validates all `after` clauses, and stores them in `scenario`. The scenario's clients
 /// and operators must already be set.
 pub(super) fn read<'t>(root: &Table<'t>, scenario: &mut Scenario) -> Result<(), ScenarioError> {
-    static TABLES: Mutex<BTreeSet<Waits>> = Mutex::new(BTreeSet::new());
     let mut texts: Vec<(Task, &Located<'t>)> = Vec::new();
     for (client, table) in root.array("client", "")?.iter().enumerate() {
         let steps = Table::of(root.source, "[[client]]", table)?.array("steps", "")?;
@@ -115,7 +109,7 @@ pub(super) fn read<'t>(root: &Table<'t>, scenario: &mut Scenario) -> Result<(), 
             waits.push((task, awaited));
         }
     }
-    scenario.faults.zones.scope.waits = super::scope::interned(&TABLES, waits);
+    scenario.waits = waits;
     Ok(())
 }
 
@@ -181,20 +175,13 @@ pub fn changes_up_to(scenario: &Scenario, task: Task) -> u64 {
     orders.take(index + 1).filter(|it| plans(it)).count() as u64
 }
 
-/// Returns the scenario's `after` clauses. In each pair, the first task starts only when the second
-/// task has ended.
-#[inline]
-pub fn waits(scenario: &Scenario) -> Waits {
-    scenario.faults.zones.scope.waits
-}
-
 /// Formats the step or command `task` as it is written in a scenario file, with its `after` clause.
 pub fn written(scenario: &Scenario, task: Task) -> String {
     let own = match task {
         Task::Request(client, index) => scenario.clients[client][index].to_string(),
         Task::Command(operator, index) => operators(scenario)[operator][index].to_string(),
     };
-    let awaited = waits(scenario).iter().filter(|it| it.0 == task);
+    let awaited = scenario.waits.iter().filter(|it| it.0 == task);
     match String::from_iter(awaited.map(|it| format!(" {}", it.1))) {
         names if names.is_empty() => own,
         names => format!("{own} after{names}"),

@@ -68,14 +68,12 @@ impl fmt::Display for Edit {
 
 impl Scenario {
     /// Whether some step adds or removes an item.
-    #[doc(hidden)]
     pub fn has_cart(&self) -> bool {
         self.clients.iter().flatten().any(|step| step.edit.is_some())
     }
 
     /// Validates the use of shopping carts. No key may be used both as a cart and for plain values.
     /// A property about carts may be requested only if some step changes a cart.
-    #[doc(hidden)]
     pub fn check_carts(&self) -> Result<(), Problem> {
         let steps = || self.clients.iter().flatten();
         let is_cart = |key: &str| steps().any(|step| step.key == key && step.edit.is_some());

@@ -2,11 +2,11 @@
 //! this notation.
 
 use super::cluster::check_size;
-use super::down::{self, Down};
+use super::down;
 use super::parse::Restored;
 use super::spelling::plain;
 use super::{
-    Expiry, Fault, FaultMode, Faults, MAX_NODES, Problem, Quorum, Scenario, Switch, large,
+    Expiry, Fault, FaultSwitch, Faults, MAX_NODES, Problem, Quorum, Scenario, Switch, large,
 };
 use dynamo_protocol::names::unknown;
 use dynamo_protocol::policy::Policy;
@@ -64,7 +64,7 @@ impl Choice {
         }
         revalidate(&mut changed)?;
         if changed.cluster.nodes > MAX_NODES {
-            let down = Down::of(&changed.faults);
+            let down = changed.faults.down;
             let named = down.nodes().skip(down.unnamed()).map(|node| node as usize);
             down::take_down(&mut changed, &Vec::from_iter(named))?;
         }
@@ -88,8 +88,8 @@ fn set(scenario: &mut Scenario, key: &str, value: &str) -> Result<(), Problem> {
         let is_known = scenario.cluster.policy.choose(key, value);
         return if is_known { Ok(()) } else { Err(unknown(key, value, choices)) };
     }
-    if let Ok(mode) = key.parse::<FaultMode>() {
-        scenario.faults.switch(mode, value.parse::<Switch>()?.is_on());
+    if let Some(switch) = FaultSwitch::named(key) {
+        switch.set(&mut scenario.faults, value.parse::<Switch>()?.is_on());
         return Ok(());
     }
     let (faults, given) = (&mut scenario.faults, || format!("{key}={value}").parse::<Faults>());
@@ -101,18 +101,16 @@ fn set(scenario: &mut Scenario, key: &str, value: &str) -> Result<(), Problem> {
         }
         ("restored-disks", _) => {
             let restored: Restored = value.parse()?;
-            let checks_disks = faults.modes().any(|mode| mode == FaultMode::DiskCheck);
+            let checks_disks = faults.disk_check && !faults.restored_disks;
             faults.restored_disks = restored != Restored::Off;
-            faults.unnoticed = checks_disks || restored == Restored::Unnoticed;
+            faults.disk_check = checks_disks || restored == Restored::Unnoticed;
         }
         ("total", _) => faults.total = given()?.total,
-        (down::KEY, _) if Down::of(faults).is_none() => {
-            faults.zones.scope.down = Down::of(&given()?)
-        }
+        (down::KEY, _) if faults.down.is_none() => faults.down = given()?.down,
         (down::KEY, _) => {
             return Err(Problem::new("the scenario has `down` already", "change it in the file"));
         }
-        ("keys", _) => faults.zones.scope.keys = Some(value.parse()?),
+        ("keys", _) => scenario.search.keys = Some(value.parse()?),
         ("nodes", _) => set_nodes(scenario, value)?,
         ("expiry", _) if value == "off" => scenario.expiry = Expiry::default(),
         ("expiry", _) => return Err(unknown(key, value, &["off"])),

@@ -3,8 +3,6 @@
 use super::table::{Table, wrong_type};
 use super::{ClientOutcome, NodeCondition, Problem, Property, Scenario, ScenarioError};
 use dynamo_protocol::names::unknown;
-use std::collections::BTreeSet;
-use std::sync::Mutex;
 
 /// The maximum number of lines in `[outcomes]`. Each line needs its own search.
 pub const MAX_OUTCOMES: usize = 256;
@@ -25,15 +23,8 @@ pub struct OutcomeClaim {
     is_open: bool,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct Claims {
-    lines: &'static [OutcomeClaim],
-    sought: Option<Sought>,
-}
-
 /// The runs that a search for outcomes looks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[doc(hidden)]
 #[non_exhaustive]
 pub enum Sought {
     /// A run in which the clients get the answers of the `[outcomes]` line with this index.
@@ -93,33 +84,23 @@ pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), Scen
             table.problem(Problem::new(format!("[outcomes] has {} lines", lines.len()), help))
         );
     }
-    scenario.set_claims(lines);
+    scenario.outcomes = lines;
     Ok(())
 }
 
 /// Returns the line of `[outcomes]` that the search of this scenario looks for, if there is one.
 #[inline]
-pub fn sought_line(scenario: &Scenario) -> Option<&'static ClientOutcome> {
-    let Sought::Line(index) = scenario.sought()? else { return None };
-    Some(&scenario.outcomes()[index].outcome)
+pub fn sought_line(scenario: &Scenario) -> Option<&ClientOutcome> {
+    let Sought::Line(index) = scenario.sought? else { return None };
+    Some(&scenario.outcomes[index].outcome)
 }
 
 impl Scenario {
-    /// The lines of `[outcomes]`.
-    pub fn outcomes(&self) -> &'static [OutcomeClaim] {
-        self.claims().lines
-    }
-
     /// Replaces the lines of `[outcomes]`. The flag of each line is true if the outcome is expected
     /// to be `possible`, and false for `never`.
     pub fn set_outcomes(&mut self, lines: impl IntoIterator<Item = (ClientOutcome, bool)>) {
-        self.set_claims(lines.into_iter().map(|it| OutcomeClaim::new(it.0, it.1)).collect());
-    }
-
-    fn set_claims(&mut self, lines: Vec<OutcomeClaim>) {
-        static TABLES: Mutex<BTreeSet<&[OutcomeClaim]>> = Mutex::new(BTreeSet::new());
-        let lines = super::scope::interned(&TABLES, lines);
-        *self.claims_mut() = Claims { lines, sought: None };
+        self.outcomes = lines.into_iter().map(|line| OutcomeClaim::new(line.0, line.1)).collect();
+        self.sought = None;
     }
 
     /// Returns this scenario with a single goal: to find a run that matches `sought`.
@@ -127,50 +108,40 @@ impl Scenario {
     /// The search reports such a run as a counterexample to `linearizable`. A separate [`Property`]
     /// for this would break the released API. `linearizable` is used because it is the only
     /// property whose model records all answers.
-    #[doc(hidden)]
     #[must_use]
     pub fn seeking(mut self, sought: Sought) -> Scenario {
-        self.claims_mut().sought = Some(sought);
+        self.sought = Some(sought);
         Scenario { expect: vec![(Property::Linearizable, None)], reaches: Vec::new(), ..self }
     }
 
     /// Undoes [`Scenario::seeking`]: restores the properties and the outcomes that `original` asks
     /// for.
-    #[doc(hidden)]
     #[must_use]
     pub fn asking_as(mut self, original: &Scenario) -> Scenario {
-        *self.claims_mut() = original.claims();
+        (self.outcomes, self.sought) = (original.outcomes.clone(), original.sought);
         Scenario { expect: original.expect.clone(), ..self }
-    }
-
-    #[doc(hidden)]
-    pub fn sought(&self) -> Option<Sought> {
-        self.claims().sought
     }
 
     /// Returns the conditions on the nodes' state in the `[outcomes]` line that the search looks
     /// for. The caller must check them, because [`Scenario::seeks`] compares only the clients'
     /// answers.
-    #[doc(hidden)]
     #[inline]
     pub fn sought_conditions(&self) -> &[NodeCondition] {
         sought_line(self).map_or(&[], |it| &it.conditions)
     }
 
     /// Whether `outcome` has a result for every request of this scenario.
-    #[doc(hidden)]
     pub fn is_complete(&self, outcome: &ClientOutcome) -> bool {
         outcome.endings.len() == self.clients.iter().map(Vec::len).sum()
     }
 
     /// Whether the search looks for a run like this one, in which the clients have got the answers
     /// `so_far`.
-    #[doc(hidden)]
     pub fn seeks(&self, so_far: &ClientOutcome) -> bool {
         let fits = |line: &OutcomeClaim| so_far.includes(&line.outcome);
-        self.sought().is_some_and(|sought| match sought {
-            Sought::Line(index) => fits(&self.outcomes()[index]),
-            Sought::Unlisted => self.is_complete(so_far) && !self.outcomes().iter().any(fits),
+        self.sought.is_some_and(|sought| match sought {
+            Sought::Line(index) => fits(&self.outcomes[index]),
+            Sought::Unlisted => self.is_complete(so_far) && !self.outcomes.iter().any(fits),
         })
     }
 }

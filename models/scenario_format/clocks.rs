@@ -3,12 +3,12 @@
 
 use super::limits::between;
 use super::table::Table;
-use super::{MAX_NODES, Problem, Scenario, ScenarioError};
+use super::{MAX_NODES, Problem, Scenario, ScenarioError, SearchBounds};
 use dynamo_properties::bounded_history::MAX_PUTS;
 use std::collections::BTreeSet;
 
 /// A clock skew: for each node, the number of ticks by which its clock is ahead.
-pub(crate) type Clocks = [u8; MAX_NODES as usize];
+pub type Clocks = [u8; MAX_NODES as usize];
 
 /// A difference between two clocks that is larger than the number of ticks in any run. The slower
 /// clock then never catches up with a reading of the faster one.
@@ -41,7 +41,6 @@ pub(super) fn read(
 impl Scenario {
     /// Whether clock skew matters in this scenario: `skewed-clocks` is on, versions carry
     /// timestamps, and there are at least two nodes.
-    #[doc(hidden)]
     pub fn has_skew(&self) -> bool {
         self.faults.skewed_clocks && self.cluster.versioning.has_stamps() && self.cluster.nodes > 1
     }
@@ -49,7 +48,6 @@ impl Scenario {
     /// Returns the number of ticks by which the clock of `node` is ahead. With `skewed-clocks`,
     /// node `i` is `i` ticks ahead, unless the scenario sets `clocks`. This default skew is small,
     /// so that two writes can get equal timestamps.
-    #[doc(hidden)]
     pub fn skew(&self, node: u64) -> u64 {
         let ticks = self.clocks().map_or(node, |clocks| clocks[node as usize].into());
         if self.faults.skewed_clocks { ticks } else { 0 }
@@ -58,17 +56,16 @@ impl Scenario {
     /// Returns a copy of this scenario for each other clock skew that a check must try. These are
     /// skews with clocks far apart, in different orders, and finally no skew at all. Returns
     /// nothing if skew does not matter, or if the scenario sets `clocks`.
-    #[doc(hidden)]
     pub fn with_other_clocks(&self) -> impl Iterator<Item = Scenario> {
         let writes = |key| self.puts().iter().filter(|it| it.step.key == key).count();
         let others = (self.has_skew() && self.clocks().is_none()).then(|| {
             let stampers = self.keys().into_iter().map(writes).max().unwrap_or(0);
             far_apart(self.cluster.nodes.into(), stampers).into_iter().chain([Clocks::default()])
         });
-        others
-            .into_iter()
-            .flatten()
-            .map(|it| Scenario { reaches: Vec::new(), ..self.clone() }.with_clocks(it))
+        others.into_iter().flatten().map(|clocks| {
+            let search = SearchBounds { clocks: Some(clocks), ..self.search };
+            Scenario { reaches: Vec::new(), search, ..self.clone() }
+        })
     }
 }
 

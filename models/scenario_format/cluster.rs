@@ -66,7 +66,6 @@ impl Cluster {
 
     /// Describes the cluster in one line, such as `3 nodes, N=3 R=2 W=2, strict quorum, dotted
     /// versions, read repair off`. The caller passes the first part, here `3 nodes`, in `nodes`.
-    #[doc(hidden)]
     pub fn line(&self, nodes: &str) -> String {
         let limit = match self.versioning.clock_limit() {
             Some(limit) => format!(" of at most {limit} pairs"),

@@ -1,8 +1,4 @@
 //! Named conditions on the state of the nodes, which a line of `[outcomes]` can ask for.
-//!
-//! Add new checks here, because a new variant of `Property` or `Mechanism` would break the released
-//! API. To add an invariant, define the condition that violates it, and expect `never`. To add a
-//! mechanism, define the condition that shows it, and expect `possible`.
 
 use dynamo_protocol::named;
 use dynamo_protocol::node::Node;
@@ -18,7 +14,6 @@ named! {
 
 impl NodeCondition {
     /// Whether these nodes meet the condition.
-    #[doc(hidden)]
     pub fn is_met(self, nodes: &[&Node]) -> bool {
         match self {
             NodeCondition::Split => {

@@ -4,7 +4,7 @@
 use super::limits::between;
 use super::spelling::plain;
 use super::table::Table;
-use super::{Faults, MAX_NODES, Problem, Scenario, ScenarioError, large};
+use super::{MAX_NODES, Problem, Scenario, ScenarioError, large};
 use dynamo_protocol::names::unknown;
 use dynamo_protocol::words::listed;
 use std::fmt;
@@ -13,7 +13,6 @@ pub(super) const KEY: &str = "down";
 
 /// The members that are down until the clients have finished.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-#[doc(hidden)]
 pub struct Down {
     /// The nodes that are down, with one bit for each node. If the scenario gives only a count, as
     /// in `down = 2`, these are the lowest nodes. `other_choices` returns the other combinations.
@@ -21,7 +20,6 @@ pub struct Down {
     is_named: bool,
 }
 
-#[doc(hidden)]
 impl Down {
     /// Creates the value for `down = COUNT`: any `count` nodes are down. `count` must be below 8.
     pub(super) fn any(count: u8) -> Down {
@@ -37,11 +35,6 @@ impl Down {
     /// scenario names the nodes.
     pub(super) fn unnamed(self) -> usize {
         if self.is_named { 0 } else { self.nodes().count() }
-    }
-
-    #[inline]
-    pub fn of(faults: &Faults) -> Down {
-        faults.zones.scope.down
     }
 
     #[inline]
@@ -72,12 +65,12 @@ impl Down {
     /// For `down = COUNT`, returns a copy of `scenario` for each other combination of that many
     /// members. Returns nothing if the scenario names the nodes that are down.
     pub fn other_choices(scenario: &Scenario) -> Vec<Scenario> {
-        let first = Down::of(&scenario.faults);
+        let first = scenario.faults.down;
         let mut others = Vec::new();
         for nodes in first.nodes + 1..1 << scenario.founders() {
             if !first.is_named && nodes.count_ones() == first.nodes.count_ones() {
                 let mut other = Scenario { reaches: Vec::new(), ..scenario.clone() };
-                other.faults.zones.scope.down = Down { nodes, is_named: true };
+                other.faults.down = Down { nodes, is_named: true };
                 others.push(other);
             }
         }
@@ -87,7 +80,7 @@ impl Down {
     /// Takes one more member down.
     pub fn add_one(scenario: &mut Scenario) -> Result<(), Problem> {
         Down::check(scenario)?;
-        let down = &mut scenario.faults.zones.scope.down;
+        let down = &mut scenario.faults.down;
         if down.is_named {
             return Err(Problem::new("down names its nodes", "add the node in the file"));
         }
@@ -103,7 +96,7 @@ impl Down {
     }
 
     pub fn check(scenario: &Scenario) -> Result<(), Problem> {
-        let (down, members) = (Down::of(&scenario.faults), scenario.founders());
+        let (down, members) = (scenario.faults.down, scenario.founders());
         if down.is_none() {
             return Ok(());
         }
@@ -148,7 +141,7 @@ pub(crate) fn take_down(scenario: &mut Scenario, named: &[usize]) -> Result<(), 
     if scenario.cluster.nodes > MAX_NODES {
         large::reduce(scenario, named)?;
     } else if !named.is_empty() {
-        scenario.faults.zones.scope.down = Down::named(named);
+        scenario.faults.down = Down::named(named);
     }
     Down::check(scenario)
 }
@@ -175,7 +168,7 @@ pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), Scen
     if let Some(faults) = root.table("[faults]")? {
         if faults.get(KEY).is_some_and(|it| it.get_ref().is_integer()) {
             let count = faults.bounded(KEY, 0, scenario.founders().min(MAX_NODES) - 1)?;
-            scenario.faults.zones.scope.down = Down::any(count.unwrap_or(0));
+            scenario.faults.down = Down::any(count.unwrap_or(0));
         } else {
             named = read_names(&faults, scenario)?;
         }

@@ -21,7 +21,6 @@ pub(super) const CASES_KEYS: &[&str] = &["bug", "source", "enumeration"];
 const MAX_WITHIN: u8 = 60;
 
 /// A known bug, shown by a counterexample.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Exhibit {
     /// Its id in the catalogue, such as `D1`.
@@ -39,7 +38,6 @@ pub struct Exhibit {
 
 /// A known bug in one rule, such as a placement rule. It is demonstrated by trying the rule on all
 /// small inputs.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Enumerated {
     pub bug: String,
@@ -49,7 +47,6 @@ pub struct Enumerated {
     pub enumeration: String,
 }
 
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Museum {
     /// The bugs shown by counterexamples.

@@ -26,7 +26,6 @@ impl Expiry {
     }
 
     /// The keys of `[expiry]` that are on.
-    #[doc(hidden)]
     pub fn keys(self) -> impl Iterator<Item = &'static str> {
         KEYS.iter().zip([self.tombstones, self.hints]).filter(|(_, is_on)| *is_on).map(|it| *it.0)
     }

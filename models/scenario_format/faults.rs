@@ -1,11 +1,8 @@
 //! The kinds of fault, and the budget of each: how often it may happen in a scenario.
-//!
-//! A new variant or field in these types would break the released API. Add a new fault to
-//! `modes.rs` instead.
 
 use super::down::{self, Down};
-use super::zones::{self, ZoneFaults};
-use super::{Cluster, FaultMode, MAX_BUDGET, MAX_NODES, Problem};
+use super::zones;
+use super::{Cluster, FaultSwitch, MAX_BUDGET, MAX_NODES, Problem};
 use dynamo_protocol::named;
 use dynamo_protocol::words::listed;
 use serde::{Deserialize, Serialize};
@@ -49,7 +46,6 @@ named! {
 }
 
 /// The names of a kind of fault in files, tables and sentences.
-#[doc(hidden)]
 pub struct Words {
     /// The name under which `[faults]` and `--faults` set the limit for this kind of fault.
     pub budget: &'static str,
@@ -72,13 +68,11 @@ impl Fault {
     ];
 
     /// The kinds that are not [`Fault::USUAL`], in words: `full disks, repeated puts, ...`.
-    #[doc(hidden)]
     pub fn unusual() -> String {
         let others = Fault::ALL.iter().filter(|fault| !Fault::USUAL.contains(fault));
         others.map(|fault| fault.words().many).collect::<Vec<_>>().join(", ")
     }
 
-    #[doc(hidden)]
     pub const fn words(self) -> Words {
         let (budget, letter, one, many) = match self {
             Fault::Crash => ("crashes", 'c', "crash", "crashes"),
@@ -116,14 +110,13 @@ impl Fault {
         matches!(self, Fault::Crash | Fault::Drop | Fault::Duplicate | Fault::Timeout)
     }
 
-    #[doc(hidden)]
     pub fn budgets() -> String {
         Fault::ALL.iter().map(|fault| fault.budget()).collect::<Vec<_>>().join(", ")
     }
 }
 
 pub(super) const KEYS: &[&str] = &{
-    let mut keys = ["total"; Fault::ALL.len() + FaultMode::ALL.len() + 5];
+    let mut keys = ["total"; Fault::ALL.len() + FaultSwitch::ALL.len() + 5];
     let mut place = 0;
     while place < Fault::ALL.len() {
         keys[place] = Fault::ALL[place].budget();
@@ -133,10 +126,10 @@ pub(super) const KEYS: &[&str] = &{
     keys[place + 1] = zones::CUTS;
     keys[place + 2] = zones::LOSS;
     keys[place + 3] = down::KEY;
-    let mut mode = 0;
-    while mode < FaultMode::ALL.len() {
-        keys[place + 4 + mode] = FaultMode::ALL[mode].name();
-        mode += 1;
+    let mut switch = 0;
+    while switch < FaultSwitch::ALL.len() {
+        keys[place + 4 + switch] = FaultSwitch::ALL[switch].key;
+        switch += 1;
     }
     keys
 };
@@ -232,21 +225,27 @@ pub struct Faults {
     /// The maximum number of faults of all kinds together. `None` means that only `budgets`
     /// applies.
     pub total: Option<u8>,
-    /// If true, a crash rolls the disk back to an arbitrary earlier state, like restoring a backup.
-    /// The node is told about the restore, and takes a new identity (incarnation). A restore counts
-    /// as a crash, so it has no separate budget.
+    /// If true, a crash rolls the disk back to an earlier state, like restoring a backup. A restore
+    /// counts as a crash, so it has no separate budget. Without `disk_check`, the backup is any
+    /// earlier state, and the node is told about the restore. With it, the backup is the disk as it
+    /// was when the cluster was created, or at a `flush` step of the setup.
     pub restored_disks: bool,
-    /// If true, the node is not told that its disk was restored, and must find out from its
-    /// neighbours. The backup is then the disk as it was when the cluster was created, or at a
-    /// `flush` step of the setup. If `restored_disks` is false, this field only turns on
-    /// [`FaultMode::DiskCheck`].
-    pub unnoticed: bool,
+    /// If true, a restarted node is told nothing about its disk, and asks its neighbours whether
+    /// the disk is old.
+    pub disk_check: bool,
     /// Whether the nodes' clocks disagree. A check tries several skews, unless `[search]` has `clocks`.
     /// This has no effect on dotted versions or untruncated vector clocks, which use no timestamps.
     pub skewed_clocks: bool,
-    /// Optionally restricts faults by zone, so that partitions only separate whole zones, or only
-    /// one zone loses disks.
-    pub zones: ZoneFaults,
+    /// If true, no fault ends before the clients have finished.
+    pub lasting: bool,
+    /// If true, a put that gets no answer may reach its node at any later time.
+    pub late_puts: bool,
+    /// The members that are down until the clients have finished.
+    pub down: Down,
+    /// If true, a network partition may only cut between zones, and never splits a zone.
+    pub zone_cuts: bool,
+    /// If set, only one zone loses disks. The value is the index of that zone's first node.
+    pub lost_zone: Option<u8>,
 }
 
 impl Index<Fault> for Faults {
@@ -280,9 +279,8 @@ impl Faults {
     }
 
     /// Whether a crash restores the node's disk from a backup, without the node being told.
-    #[doc(hidden)]
     pub fn hides_restores(&self) -> bool {
-        self.restored_disks && self.unnoticed
+        self.restored_disks && self.disk_check
     }
 
     /// The budgets that remain after `spent`. All are 0 once the total is used up.
@@ -313,13 +311,13 @@ impl Faults {
 
 /// Whether `faults` allows no fault at all: no budget can be spent, and no node is `down`.
 pub fn is_calm(faults: &Faults) -> bool {
-    faults.left(FaultCounts::default()).is_none() && Down::of(faults).is_none()
+    faults.left(FaultCounts::default()).is_none() && faults.down.is_none()
 }
 
 /// Whether some fault lasts until the clients have finished.
 #[inline]
 pub fn has_lasting_faults(faults: &Faults) -> bool {
-    faults.has(FaultMode::Lasting) || !Down::of(faults).is_none()
+    faults.lasting || !faults.down.is_none()
 }
 
 /// Parses budgets such as `crashes=1,drops=2,total=2`.
@@ -339,7 +337,7 @@ impl FromStr for Faults {
                 let help = "write a number below 7 and below that of the nodes";
                 let nodes =
                     nodes.ok_or_else(|| Problem::new(format!("down is `{count}`"), help))?;
-                faults.zones.scope.down = Down::any(nodes);
+                faults.down = Down::any(nodes);
                 continue;
             }
             let budgeted = Fault::ALL.iter().find(|fault| fault.is_called(key));
@@ -358,14 +356,4 @@ impl FromStr for Faults {
         }
         Ok(faults)
     }
-}
-
-/// Turns the fault mode `lasting` off, so that faults can end while the clients are still running.
-pub fn let_faults_end(faults: &mut Faults) {
-    faults.switch(FaultMode::Lasting, false);
-}
-
-/// Whether the scenario sets `zone-loss`, which lets the nodes of one zone lose their disks.
-pub fn loses_a_zone(faults: &Faults) -> bool {
-    faults.zones.lost.is_some()
 }

@@ -67,13 +67,11 @@ impl Scenario {
     }
 
     /// The name of the scenario in a file: the file name without the extension.
-    #[doc(hidden)]
     pub fn name_of(file: &Path) -> String {
         file.file_stem().unwrap_or(file.as_os_str()).to_string_lossy().into_owned()
     }
 
     /// Finds the file of the scenario called `name`, in a folder or its subfolders.
-    #[doc(hidden)]
     pub fn find(folder: impl AsRef<Path>, name: &str) -> Result<PathBuf, ScenarioError> {
         let folder = folder.as_ref();
         let mut files = files(folder)?;

@@ -1,6 +1,6 @@
 //! The kinds of action, and their names in trace files. Each type of timer has its own action kind.
 
-use super::{Durability, Fault, FaultMode, Faults, ReadRepair, Scenario};
+use super::{Durability, Fault, Faults, ReadRepair, Scenario};
 use dynamo_protocol::named;
 use std::ops::Deref;
 
@@ -78,7 +78,6 @@ named! {
 
 /// Implemented by the cluster model's actions, and by pointers to them. This crate cannot name the
 /// action type directly, because the cluster model depends on this crate.
-#[doc(hidden)]
 pub trait HasKind {
     fn kind(&self) -> Kind;
 }
@@ -124,9 +123,8 @@ impl Kind {
             _ => scenario.faults,
         };
         let may = |fault| faults[fault] > 0;
-        let goes_down = !scenario.faults.zones.scope.down.is_none()
-            || may(Fault::Crash)
-            || may(Fault::DiskLoss);
+        let goes_down =
+            !scenario.faults.down.is_none() || may(Fault::Crash) || may(Fault::DiskLoss);
         let splits = may(Fault::Partition) || may(Fault::OneWayPartition);
         let loses = goes_down || may(Fault::Drop) || splits || may(Fault::FullDisk);
         let suspects = loses || may(Fault::Timeout) || may(Fault::Suspicion) || changes;
@@ -167,7 +165,7 @@ impl Kind {
                 (cluster.durability != Durability::Durable || faults.restored_disks)
                     && !faults.hides_restores()
             }
-            Kind::Verify => faults.has(FaultMode::DiskCheck) && goes_down,
+            Kind::Verify => faults.disk_check && goes_down,
             Kind::Partition => may(Fault::Partition),
             Kind::OneWayPartition => may(Fault::OneWayPartition),
             Kind::Heal => splits,

@@ -17,14 +17,12 @@
 //! whole clusters.
 
 use super::down::Down;
-use super::scope::{interned, tries_keys_anywhere, try_keys_anywhere};
-use super::{Fault, FaultMode, MAX_NODES, Problem, Property, Scenario, stem};
+use super::{Fault, MAX_NODES, Problem, Property, Scenario, stem};
 use dynamo_protocol::ring::Strategy;
 use dynamo_protocol::settings::DEFAULT_PARTITIONS;
 use dynamo_protocol::words::listed;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Mutex;
 
 /// A node of the whole, unreduced cluster. `is_kept` says whether the smaller cluster includes it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -64,7 +62,7 @@ fn reduce_from(scenario: &mut Scenario, count: usize, down: &[usize]) -> Result<
         return Err(refusal(scenario, &members, "with a pinned key each node can matter"));
     }
     if members.iter().any(|it| it.is_down || it.is_contact) && !scenario.pins_keys() {
-        try_keys_anywhere(scenario);
+        scenario.try_keys_anywhere();
     }
     fit(scenario, members, &nodes)
 }
@@ -80,7 +78,7 @@ pub(crate) fn reduce_or_sample(
     down: &[usize],
     most: u8,
 ) -> Result<(), Problem> {
-    scenario.faults.zones.scope.spelled.sample_size = Some(most);
+    scenario.spelling.sample_size = Some(most);
     reduce_from(scenario, count, down)?;
     Down::check(scenario)
 }
@@ -89,7 +87,8 @@ pub(crate) fn reduce_or_sample(
 /// nothing if the scenario is not the reduced form of a larger cluster.
 pub fn refit(scenario: &mut Scenario) -> Result<(), Problem> {
     let Some(members) = members(scenario) else { return Ok(()) };
-    fit(scenario, members.to_vec(), &kept(members))
+    let (members, before) = (members.to_vec(), kept(members));
+    fit(scenario, members, &before)
 }
 
 /// Copies the description of the whole, unreduced cluster from `original` to `printed`. `printed`
@@ -100,7 +99,7 @@ pub fn inherit_members(printed: &mut Scenario, original: &Scenario) {
     // Ignore an error. If `refit` fails here, it also failed in the check, which then used the
     // nodes of `original` unchanged.
     let _ = refit(&mut fitted);
-    printed.faults.zones.scope.spelled.members = fitted.faults.zones.scope.spelled.members;
+    printed.spelling.members = fitted.spelling.members;
 }
 
 /// Returns the number of nodes in the whole cluster, before any reduction. The result is capped at
@@ -182,8 +181,8 @@ impl NodeNumbers {
 
 /// Returns the nodes of the whole cluster that `scenario` was reduced from. Returns `None` if the
 /// scenario was not reduced, or if its number of nodes was changed after the reduction.
-fn members(scenario: &Scenario) -> Option<&'static [Member]> {
-    let all = scenario.faults.zones.scope.spelled.members;
+fn members(scenario: &Scenario) -> Option<&[Member]> {
+    let all = &scenario.spelling.members[..];
     (!all.is_empty() && kept(all).len() == scenario.cluster.nodes.into()).then_some(all)
 }
 
@@ -194,8 +193,7 @@ fn kept(members: &[Member]) -> Vec<usize> {
 /// Chooses which of `members` to keep, and renumbers the nodes of `scenario` to match. `before`
 /// maps each current node number of `scenario` to its index in `members`.
 fn fit(scenario: &mut Scenario, members: Vec<Member>, before: &[usize]) -> Result<(), Problem> {
-    static CLUSTERS: Mutex<BTreeSet<&[Member]>> = Mutex::new(BTreeSet::new());
-    let sample_size = scenario.faults.zones.scope.spelled.sample_size;
+    let sample_size = scenario.spelling.sample_size;
     let members = match (with_enough(scenario, &members), sample_size) {
         (Ok(enough), _) => enough,
         // With `[membership]`, keep the current nodes. An added node would not be one of the
@@ -211,15 +209,15 @@ fn fit(scenario: &mut Scenario, members: Vec<Member>, before: &[usize]) -> Resul
         *contact = kept.partition_point(|it| *it < before[usize::from(*contact)]) as u8;
     }
     let lost = scenario.lost_zone().cloned();
-    scenario.faults.zones.lost =
+    scenario.faults.lost_zone =
         few.iter().position(|it| lost.is_some() && it.zone == lost).map(|it| it as u8);
     scenario.cluster.nodes = kept.len() as u8;
     scenario.placement.zones = few.iter().filter_map(|it| it.zone.clone()).collect();
     let down = Vec::from_iter((0..).zip(&few).filter(|it| it.1.is_down).map(|it| it.0));
     if !down.is_empty() {
-        scenario.faults.zones.scope.down = Down::named(&down);
+        scenario.faults.down = Down::named(&down);
     }
-    scenario.faults.zones.scope.spelled.members = interned(&CLUSTERS, members);
+    scenario.spelling.members = members;
     Ok(())
 }
 
@@ -232,7 +230,7 @@ fn with_enough(scenario: &Scenario, members: &[Member]) -> Result<Vec<Member>, S
     let mut members = members.to_vec();
     keep_enough(scenario, &mut members);
     let count = kept(&members).len();
-    if count > scenario.faults.zones.scope.spelled.sample_size.unwrap_or(MAX_NODES).into() {
+    if count > scenario.spelling.sample_size.unwrap_or(MAX_NODES).into() {
         return Err(format!("{count} of them can matter"));
     }
     Ok(members)
@@ -261,7 +259,7 @@ fn with_sample(mut members: Vec<Member>, size: u8) -> Vec<Member> {
 fn obstacle(scenario: &Scenario) -> Option<&'static str> {
     let (faults, keys) = (&scenario.faults, scenario.keys());
     let partitions = faults[Fault::Partition] + faults[Fault::OneWayPartition];
-    let has_placements = tries_keys_anywhere(scenario) || !scenario.placement.zones.is_empty();
+    let has_placements = scenario.tries_keys_anywhere() || !scenario.placement.zones.is_empty();
     let has_many_lists = matches!(
         scenario.cluster.strategy,
         Strategy::EqualPartitions { partitions } | Strategy::EvenZones { partitions }
@@ -276,7 +274,7 @@ fn obstacle(scenario: &Scenario) -> Option<&'static str> {
         (has_placements && !has_many_lists, "this ring"),
         (scenario.cluster.reap, "reaping"),
         (faults.skewed_clocks, "skewed clocks"),
-        (faults.unnoticed || faults.has(FaultMode::DiskCheck), "disk checks"),
+        (faults.disk_check, "disk checks"),
         (partitions > 0 && scenario.asks_sloppily(), "sloppy quorums and a partition"),
     ];
     parts.into_iter().find(|it| it.0).map(|it| it.1)
@@ -304,7 +302,7 @@ fn keep_enough(scenario: &Scenario, members: &mut [Member]) {
     let has_faults = !scenario.faults.budgets.is_none();
     let is_sloppy = scenario.asks_sloppily();
     let per_zone = owners_per_zone(scenario, members);
-    let any_down = Down::of(&scenario.faults).unnamed();
+    let any_down = scenario.faults.down.unnamed();
     let named_down = most_owners(members, per_zone, true).min(n);
     // A check of availability takes `f` nodes (or zones) down. The nodes of `down` count towards
     // `f`, so the code below takes the maximum of the two numbers, not their sum.

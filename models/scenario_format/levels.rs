@@ -78,7 +78,6 @@ impl Step {
 
 impl Scenario {
     /// The consistency levels of all steps that have one.
-    #[doc(hidden)]
     pub fn levels(&self) -> impl Iterator<Item = Level> {
         self.clients.iter().flatten().filter_map(Step::level)
     }
@@ -89,7 +88,6 @@ impl Scenario {
     /// If every get of the clients asks for more than that default, the final read uses the quorum
     /// of the weakest get. The final read may happen in any zone, so `local-quorum` becomes
     /// `each-quorum`.
-    #[doc(hidden)]
     pub fn final_quorum(&self) -> Option<Quorum> {
         let cluster = &self.cluster;
         let strength = |quorum: &Option<Quorum>| {
@@ -123,7 +121,6 @@ impl Scenario {
     /// Returns the quorums to use for probes: the extra puts (if `is_put`) or gets that test
     /// availability. These are the distinct quorums of the clients' own puts or gets. `None` stands
     /// for the cluster's default, which is also used if the clients have no such step.
-    #[doc(hidden)]
     pub fn probing_quorums(&self, is_put: bool) -> Vec<Option<Quorum>> {
         let mut quorums = Vec::new();
         for step in self.clients.iter().flatten().filter(|step| step.is_put() == is_put) {
@@ -135,10 +132,9 @@ impl Scenario {
     }
 
     /// Whether the scenario has a consistency level or a fault that depends on zones.
-    #[doc(hidden)]
     pub fn refers_to_zones(&self) -> bool {
-        self.faults.zones.cuts
-            || self.faults.zones.lost.is_some()
+        self.faults.zone_cuts
+            || self.faults.lost_zone.is_some()
             || self.levels().any(Level::has_zones)
     }
 }

@@ -89,38 +89,13 @@ mod exhibit;
 mod expiry;
 mod faults;
 mod files;
-/// Items for the other crates of this project. They are not an API, and may change in any version.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::after::{Task, changes_up_to, waits, written};
-    pub use crate::choice::{revalidate, together};
-    pub use crate::claims::{MAX_OUTCOMES, OPEN, sought_line};
-    pub use crate::cluster::{brief_line, setting_flags};
-    pub use crate::down::Down;
-    pub use crate::faults::{has_lasting_faults, is_calm, let_faults_end, loses_a_zone};
-    pub use crate::large::{
-        NodeNumbers, all_nodes, inherit_members, lack_of_nodes, reduce, refit,
-        remark as remark_on_nodes,
-    };
-    pub use crate::outcome::{
-        conditions_of, contradicts, in_words, names_request, tells_failures_apart, widened,
-    };
-    pub use crate::parse::{SCHEMA, UNTITLED};
-    pub use crate::placement::check_zone;
-    pub use crate::premises::premises;
-    pub use crate::remarks::{has_chosen_clients, remarks};
-    pub use crate::scope::{
-        Obstacles, ask_openly, has_questions, obstacles, tries_keys_anywhere, try_keys_anywhere,
-    };
-    pub use crate::standard::{StandardScenario, select_properties};
-}
 mod kind;
 mod large;
 mod levels;
 mod limits;
 mod mechanism;
 mod membership;
-mod modes;
+mod obstacles;
 mod outcome;
 mod parse;
 mod part;
@@ -130,19 +105,26 @@ mod premises;
 mod print;
 mod proof;
 mod remarks;
-mod scope;
+mod search;
 mod setup;
 mod spelling;
 mod standard;
 mod steps;
+mod switches;
 mod table;
 mod zones;
 
+pub use after::{Task, changes_up_to, written};
 pub use cart::Edit;
 pub use choice::Choice;
+pub use choice::{revalidate, together};
+pub use claims::{MAX_OUTCOMES, OPEN, sought_line};
 pub use claims::{OutcomeClaim, Sought};
+pub use clocks::Clocks;
 pub use cluster::{Cluster, Switch};
+pub use cluster::{brief_line, setting_flags};
 pub use condition::NodeCondition;
+pub use down::Down;
 pub use dynamo_properties::{Property, Subject};
 pub use dynamo_protocol::cart::Merge;
 pub use dynamo_protocol::settings::{DurabilityMode as Durability, Quorum, ReadRepair, Settings};
@@ -151,20 +133,37 @@ pub use error::{Problem, ScenarioError};
 pub use exhibit::{Enumerated, Exhibit, Museum};
 pub use expiry::Expiry;
 pub use faults::{Fault, FaultCounts, Faults};
+pub use faults::{has_lasting_faults, is_calm};
 pub use kind::{HasKind, Kind};
+pub use large::{
+    NodeNumbers, all_nodes, inherit_members, lack_of_nodes, reduce, refit,
+    remark as remark_on_nodes,
+};
 pub use limits::*;
 pub use mechanism::Mechanism;
 pub use membership::{Gossip, MAX_OPERATORS, Membership, Move, Order};
-pub use modes::FaultMode;
+pub use obstacles::Obstacles;
 pub use outcome::{ClientOutcome, Ending};
+pub use outcome::{
+    conditions_of, contradicts, in_words, names_request, tells_failures_apart, widened,
+};
+pub use parse::{SCHEMA, UNTITLED};
 pub use part::{Feature, Part};
 pub use past::PastWrite;
 pub use placement::Placement;
+pub use placement::check_zone;
+pub use premises::premises;
+pub use remarks::Spelling;
+pub use remarks::{has_chosen_clients, remarks};
+pub use search::{Keys, SearchBounds};
 pub use setup::SetupStep;
+pub use standard::{StandardScenario, select_properties};
 pub use steps::{Op, Put, Step, stem};
+pub use switches::FaultSwitch;
 
 use dynamo_protocol::named;
 use print::Style;
+use std::collections::BTreeSet;
 
 /// The version of the file format that this crate reads and prints.
 pub const FORMAT: u8 = 1;
@@ -249,9 +248,9 @@ pub struct Scenario {
     /// The initial members, and the membership changes that operators make. If `None`, all nodes
     /// are members for the whole run.
     pub membership: Option<Membership>,
-    /// The fault budgets. Change single fields of this value, and do not replace it as a whole. Its
-    /// private fields also store `[outcomes]`, `[search]`, `after`, `down` and the question marks
-    /// of `[expect]`, which would be lost.
+    /// The `after` clauses. In each pair, the first task starts only when the second has ended.
+    pub waits: Vec<(Task, Task)>,
+    /// The faults that may happen.
     pub faults: Faults,
     /// The data that expires.
     pub expiry: Expiry,
@@ -263,26 +262,33 @@ pub struct Scenario {
     /// If the file has no `[expect]` table, the usual properties are listed, without expected
     /// verdicts.
     pub expect: Vec<(Property, Option<Expectation>)>,
+    /// The properties of `expect` that the file asks for with `"?"`.
+    pub questions: BTreeSet<Property>,
+    /// The bounds on the runs that a check covers.
+    pub search: SearchBounds,
+    /// The lines of `[outcomes]`.
+    pub outcomes: Vec<OutcomeClaim>,
+    /// The runs that a search of this scenario looks for. Only the checker sets this field.
+    pub sought: Option<Sought>,
+    /// How the user wrote the scenario.
+    pub spelling: Spelling,
 }
 
 impl Scenario {
     /// Whether the search starts from a new, empty cluster: the scenario has no `setup`, `[past]`
     /// or `down`.
-    #[doc(hidden)]
     pub fn begins_empty(&self) -> bool {
-        self.setup.is_empty() && self.past.is_empty() && down::Down::of(&self.faults).is_none()
+        self.setup.is_empty() && self.past.is_empty() && self.faults.down.is_none()
     }
 
     /// Whether any request may use a sloppy quorum. This includes the extra reads that the checker
     /// adds at the end of a run, which use the cluster's default quorum.
-    #[doc(hidden)]
     pub fn asks_sloppily(&self) -> bool {
         let mut steps = self.clients.iter().flatten();
         self.cluster.quorum == Quorum::Sloppy
             || steps.any(|s| s.quorum.is_some_and(Quorum::is_sloppy))
     }
 
-    #[doc(hidden)]
     pub fn declares_down(&self) -> bool {
         let operators = self.membership.iter().flat_map(|membership| &membership.operators);
         let mut moves = operators.flatten().flat_map(|order| &order.what);
@@ -305,7 +311,6 @@ impl Scenario {
 
     /// Like [`Self::to_toml`], but without comments, so that the text is short enough to put in a
     /// URL.
-    #[doc(hidden)]
     pub fn to_bare_toml(&self) -> String {
         print::file(self, Style::Bare)
     }
@@ -437,6 +442,29 @@ impl Scenario {
             expiry: Expiry::default(),
             reaches: Vec::new(),
             expect: Vec::new(),
+            questions: BTreeSet::new(),
+            waits: Vec::new(),
+            search: SearchBounds::default(),
+            outcomes: Vec::new(),
+            sought: None,
+            spelling: Spelling::default(),
+        }
+    }
+
+    /// Whether the file asks for a property or an outcome with `"?"`.
+    pub fn has_questions(&self) -> bool {
+        self.expect.iter().any(|(property, _)| self.questions.contains(property))
+            || self.outcomes.iter().any(|line| line.expected() == OPEN)
+    }
+
+    /// Marks each property that has no expected verdict with `"?"`, so that it is printed in
+    /// `[expect]`. Does this only if printing and parsing the scenario would otherwise change its
+    /// list of properties.
+    pub fn ask_openly(&mut self) {
+        let printed = Scenario::parse(&self.to_bare_toml(), "--print");
+        if printed.is_ok_and(|printed| printed.expect != self.expect) {
+            let unexpected = self.expect.iter().filter(|(_, verdict)| verdict.is_none());
+            self.questions.extend(unexpected.map(|(property, _)| *property));
         }
     }
 }

@@ -2,9 +2,6 @@
 //! then requires some run to use each of them. This prevents vacuous results, where a property
 //! holds only because the mechanism never ran.
 //!
-//! A new variant of [`Mechanism`] would break the released API. Add a new mechanism to
-//! `condition.rs` instead.
-//!
 //! Faults and other actions of the environment are not mechanisms. They are `Kind`s of action
 //! (`kind.rs`).
 

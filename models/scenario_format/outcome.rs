@@ -12,7 +12,6 @@ use std::fmt;
 
 /// How one request ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[doc(hidden)]
 #[non_exhaustive]
 pub enum Ending {
     Stored,
@@ -72,7 +71,6 @@ impl Relation {
 pub struct ClientOutcome {
     /// The answer to each request. The map's key is the index of the client and the index of its
     /// step.
-    #[doc(hidden)]
     pub endings: BTreeMap<(usize, usize), Ending>,
     /// The comparisons that use `!=` or `has`. Those that use `=` are in `endings`.
     others: BTreeSet<Test>,

@@ -1,7 +1,7 @@
 //! Parses the text of a scenario file into a [`Scenario`].
 
 use super::{
-    Batches, Cluster, Expectation, FORMAT, FaultMode, Faults, Gossip, MAX_BUDGET, MAX_CLIENTS,
+    Batches, Cluster, Expectation, FORMAT, FaultSwitch, Faults, Gossip, MAX_BUDGET, MAX_CLIENTS,
     MAX_NODES, MAX_NOTE_CHARS, MAX_OPERATORS, MAX_STEPS, MAX_TITLE_CHARS, Mechanism, Membership,
     Merge, Order, Placement, Problem, Property, Scenario, ScenarioError, Schedule, Step, Switch,
     Tier,
@@ -10,7 +10,7 @@ use super::{
     faults::{self, Fault, FaultCounts},
     levels,
     membership::MAX_ORDERS,
-    past, scope, setup,
+    past, search, setup,
     table::{Source, Table, wrong_type},
     zones,
 };
@@ -61,7 +61,7 @@ pub const SCHEMA: &[(&str, &[&str])] = &[
     ("in [membership]", MEMBERSHIP_KEYS),
     ("in [faults]", faults::KEYS),
     ("in [expiry]", expiry::KEYS),
-    ("in [search]", scope::KEYS),
+    ("in [search]", search::KEYS),
 ];
 
 /// Parses TOML text and passes its root table to `read`. `file` is the file name for error
@@ -90,7 +90,6 @@ pub(super) fn of_root<'t>(
     let title = if root.get("title").is_some() { title(root)? } else { UNTITLED.into() };
     let (cluster, placement) = cluster(root, above)?;
     let mut scenario = Scenario {
-        title,
         schedule: root.name_or("schedule", Schedule::Concurrent)?,
         tier: root.name_or("tier", Tier::Default)?,
         batches: root.name_or("batches", Batches::Shipped)?,
@@ -99,18 +98,15 @@ pub(super) fn of_root<'t>(
         note: note(root)?,
         setup: setup::read(root)?,
         clients: clients(root, cluster.nodes)?,
-        past: Vec::new(),
         faults: faults(root, &cluster)?,
         expiry: expiry::read(root, &cluster)?,
         membership: membership(root, &cluster)?,
-        reaches: Vec::new(),
-        expect: Vec::new(),
         placement,
-        cluster,
+        ..Scenario::of(title, cluster, Vec::new(), Faults::default())
     };
     levels::check(root, &scenario)?;
     zones::read(root, &mut scenario)?;
-    scope::read(root, &mut scenario)?;
+    scenario.search = search::read(root, &scenario)?;
     scenario.past = past::read(root, &scenario)?;
     super::down::read(root, &mut scenario)?;
     super::remarks::read(root, &mut scenario)?;
@@ -336,15 +332,15 @@ fn faults(root: &Table<'_>, cluster: &Cluster) -> Result<Faults, ScenarioError> 
         budgets: Fault::ALL.iter().map(budget).collect::<Result<FaultCounts, ScenarioError>>()?,
         total: table.bounded("total", 0, MAX_BUDGET)?,
         restored_disks: restored != Restored::Off,
-        unnoticed: restored == Restored::Unnoticed,
+        disk_check: restored == Restored::Unnoticed,
         ..Faults::default()
     };
-    for &mode in FaultMode::ALL {
-        if table.name_or(mode.name(), Switch::Off)?.is_on() {
-            faults.turn_on(mode);
+    for switch in FaultSwitch::ALL {
+        if table.name_or(switch.key, Switch::Off)?.is_on() {
+            switch.set(&mut faults, true);
         }
     }
-    if faults.has(FaultMode::DiskCheck) && restored == Restored::On {
+    if faults.disk_check && restored == Restored::On {
         let message = "disk-check is `on`, but restored-disks = `on` tells a node about its disk";
         let problem = Problem::new(message, "set restored-disks to `unnoticed`");
         return Err(table.problem_with("disk-check", problem));
@@ -374,7 +370,7 @@ fn expect(
     scenario: &mut Scenario,
 ) -> Result<Vec<(Property, Option<Expectation>)>, ScenarioError> {
     let Some(table) = root.table("[expect]")? else {
-        let asks_only_outcomes = !scenario.outcomes().is_empty() && scenario.reaches.is_empty();
+        let asks_only_outcomes = !scenario.outcomes.is_empty() && scenario.reaches.is_empty();
         return Ok(if asks_only_outcomes { Vec::new() } else { scenario.ask_all() });
     };
     let mut expect = Vec::new();
@@ -387,7 +383,7 @@ fn expect(
             return Err(root.source.problem_at(offset, problem));
         }
         if value.get_ref().as_str() == Some(super::claims::OPEN) {
-            scenario.faults.zones.scope.open |= 1 << property as u32;
+            scenario.questions.insert(property);
             expect.push((property, None));
             continue;
         }

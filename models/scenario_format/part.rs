@@ -1,11 +1,9 @@
 //! The removable parts of a scenario. Leaving out parts makes a scenario small enough to check.
 
-use super::down::Down;
 use super::{Durability, Expectation, Fault, Op, Problem, Property, Quorum, ReadRepair, Scenario};
 use dynamo_protocol::{named, names::unknown};
 use std::{fmt, str::FromStr};
 
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Part {
     /// A client with all its steps: `c1`.
@@ -50,7 +48,6 @@ impl Scenario {
     ///
     /// The list is empty if the scenario has a `setup` or a `[past]`, because those may depend on
     /// any part.
-    #[doc(hidden)]
     pub fn parts(&self) -> Vec<Part> {
         if !self.setup.is_empty() || !self.past.is_empty() {
             return Vec::new();
@@ -74,7 +71,6 @@ impl Scenario {
     /// Returns a copy of the scenario without `parts`. The copy drops each expected `refuted`
     /// verdict, because the counterexample may need a removed part. It keeps each expected `holds`,
     /// unless a client or a step is removed.
-    #[doc(hidden)]
     pub fn without(&self, parts: &[Part]) -> Result<Scenario, Problem> {
         let mut smaller = Scenario { reaches: Vec::new(), ..self.clone() };
         let keeps_scripts = !parts.iter().any(|part| part.is_of_script());
@@ -130,9 +126,9 @@ impl Scenario {
         // `after` clauses and `[outcomes]` refer to requests by position, so removing a step makes
         // them wrong. Fail if there is an `after` clause, and otherwise drop the outcomes.
         if !smaller.clients.iter().map(Vec::len).eq(self.clients.iter().map(Vec::len)) {
-            if let Some(what) = super::scope::obstacles(self).to_removing_steps {
+            if !self.waits.is_empty() {
                 return Err(Problem::new(
-                    format!("{what} names the steps by their places"),
+                    "`after` names the steps by their places",
                     "remove the step in the file",
                 ));
             }
@@ -144,7 +140,7 @@ impl Scenario {
 
 impl Feature {
     fn times(self, scenario: &Scenario) -> u8 {
-        let (cluster, down) = (&scenario.cluster, Down::of(&scenario.faults));
+        let (cluster, down) = (&scenario.cluster, scenario.faults.down);
         let mut steps = scenario.clients.iter().flatten();
         let is_there = match self {
             // Do not send requests to fixed nodes if some nodes are down. The chosen node could be

@@ -67,7 +67,6 @@ impl Placement {
         lines
     }
 
-    #[doc(hidden)]
     pub fn unusual(&self) -> String {
         self.lines().iter().fold(String::new(), |mut text, (line, _)| {
             let _ = write!(text, ", {}", line.replace(" = ", " ").replace('"', ""));

@@ -179,20 +179,20 @@ fn faults(scenario: &Scenario) -> Vec<Line> {
     let faults = &scenario.faults;
     let budget = |&fault: &Fault| {
         let implied = faults[fault] == 0 && !fault.is_always_printed();
-        if fault == Fault::Partition && faults.zones.cuts {
+        if fault == Fault::Partition && faults.zone_cuts {
             return line(format!("zone-cuts = {}", faults[fault]), "partitions between zones");
         }
         Line { implied, ..plain(format!("{} = {}", fault.budget(), faults[fault])) }
     };
     let total = faults.total.map(|total| line(format!("total = {total}"), "of all kinds together"));
-    let restored = match (faults.restored_disks, faults.unnoticed) {
+    let restored = match (faults.restored_disks, faults.disk_check) {
         (false, _) => None,
         (true, false) => Some(("on", "a crash takes a disk back to any earlier state")),
         (true, true) => Some(("unnoticed", "to its backup, and nobody tells the node")),
     };
     let restored =
         restored.map(|(choice, what)| line(format!("restored-disks = \"{choice}\""), what));
-    let modes = faults.modes().map(|mode| line(format!("{mode} = \"on\""), mode.meaning()));
+    let switches = faults.switches().map(|on| line(format!("{} = \"on\"", on.key), on.meaning));
     let lost = scenario.lost_zone();
     let lost =
         lost.map(|zone| line(format!("zone-loss = \"{zone}\""), "no other zone loses disks"));
@@ -200,10 +200,16 @@ fn faults(scenario: &Scenario) -> Vec<Line> {
     // Omit newer kinds of fault whose budget is 0, so that earlier versions can read the file.
     let is_printed = |fault: &&Fault| Fault::USUAL.contains(fault) || faults[**fault] > 0;
     let budgets = Fault::ALL.iter().filter(is_printed).map(budget);
-    let down = Some(faults.zones.scope.down).filter(|it| !it.is_none());
+    let down = Some(faults.down).filter(|it| !it.is_none());
     let down =
         down.map(|it| line(format!("down = {}", it.value()), "until the clients have finished"));
-    head.chain(budgets).chain(down).chain(restored).chain(modes).chain(lost).chain(total).collect()
+    head.chain(budgets)
+        .chain(down)
+        .chain(restored)
+        .chain(switches)
+        .chain(lost)
+        .chain(total)
+        .collect()
 }
 
 fn expiry(scenario: &Scenario) -> Vec<Line> {
@@ -212,12 +218,12 @@ fn expiry(scenario: &Scenario) -> Vec<Line> {
 }
 
 fn search(scenario: &Scenario) -> Vec<Line> {
-    under(plain("[search]"), super::scope::lines(scenario).map(|(text, why)| line(text, why)))
+    under(plain("[search]"), super::search::lines(scenario).map(|(text, why)| line(text, why)))
 }
 
 fn outcomes(scenario: &Scenario) -> Vec<Line> {
     let lines =
-        scenario.outcomes().iter().map(|it| format!("\"{}\" = \"{}\"", it.name, it.expected()));
+        scenario.outcomes.iter().map(|it| format!("\"{}\" = \"{}\"", it.name, it.expected()));
     under(plain("[outcomes]"), lines.map(plain))
 }
 
@@ -225,7 +231,7 @@ fn outcomes(scenario: &Scenario) -> Vec<Line> {
 /// file without this table gets the default list of properties.
 fn expect(scenario: &Scenario) -> Vec<Line> {
     let expected = scenario.expect.iter().filter_map(|&(property, verdict)| {
-        let is_open = super::scope::is_open(scenario, property);
+        let is_open = scenario.questions.contains(&property);
         let verdict = verdict.map(|it| it.name()).or(is_open.then_some(super::claims::OPEN))?;
         let text = format!("{property} = \"{verdict}\"");
         Some(line(text, property.meaning()))

@@ -4,7 +4,6 @@ use super::{Scenario, Step};
 use dynamo_proofs::refinement::Outside;
 
 impl Scenario {
-    #[doc(hidden)]
     pub fn has(&self, feature: Outside) -> bool {
         let of_step = |it: &Step| Outside::of_request(&self.cluster, it.is_put(), it.quorum);
         match feature {

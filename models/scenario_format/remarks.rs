@@ -10,31 +10,31 @@ use std::hash::{Hash, Hasher};
 
 /// Details of how the user wrote the scenario, which the remarks need. They do not change any run,
 /// so `==` and `Hash` ignore them.
-#[derive(Clone, Copy, Debug, Default, Eq)]
-pub(crate) struct Spelled {
+#[derive(Clone, Debug, Default, Eq)]
+pub struct Spelling {
     has_handoff: bool,
     has_local_one: bool,
     has_chosen_clients: bool,
     /// The nodes of the whole cluster, if it was reduced to a smaller one (see `large.rs`).
     /// Otherwise empty.
-    pub(super) members: &'static [super::large::Member],
+    pub(super) members: Vec<super::large::Member>,
     /// The number of nodes to keep as a sample, if a large cluster cannot be reduced safely. With
     /// `None`, such a scenario is refused.
     pub(super) sample_size: Option<u8>,
 }
 
-impl PartialEq for Spelled {
-    fn eq(&self, _: &Spelled) -> bool {
+impl PartialEq for Spelling {
+    fn eq(&self, _: &Spelling) -> bool {
         true
     }
 }
 
-impl Hash for Spelled {
+impl Hash for Spelling {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
 pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), ScenarioError> {
-    let spelled = &mut scenario.faults.zones.scope.spelled;
+    let spelled = &mut scenario.spelling;
     let cluster = root.required_table("[cluster]")?;
     spelled.has_handoff = cluster.get("handoff").is_some();
     for size in ["r", "w"] {
@@ -51,18 +51,18 @@ pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), Scen
 /// Records that the user has set `handoff` with a command-line flag. The remark about `handoff`
 /// appears only if the user has named that setting.
 pub(crate) fn name_handoff(scenario: &mut Scenario) {
-    scenario.faults.zones.scope.spelled.has_handoff = true;
+    scenario.spelling.has_handoff = true;
 }
 
 /// Records that the user has given only settings, and the command has chosen the clients.
 pub(crate) fn mark_chosen_clients(scenario: &mut Scenario) {
-    scenario.faults.zones.scope.spelled.has_chosen_clients = true;
+    scenario.spelling.has_chosen_clients = true;
 }
 
 /// Whether the command, and not the user, has chosen the scenario's clients.
 /// `mark_chosen_clients` sets this.
 pub fn has_chosen_clients(scenario: &Scenario) -> bool {
-    scenario.faults.zones.scope.spelled.has_chosen_clients
+    scenario.spelling.has_chosen_clients
 }
 
 fn is_handoff_misleading(scenario: &Scenario) -> bool {
@@ -75,16 +75,16 @@ fn is_handoff_misleading(scenario: &Scenario) -> bool {
 /// key, a check of the printed file could show a remark about it that `scenario` itself does not
 /// get.
 pub(super) fn omits_handoff(scenario: &Scenario) -> bool {
-    !scenario.faults.zones.scope.spelled.has_handoff && is_handoff_misleading(scenario)
+    !scenario.spelling.has_handoff && is_handoff_misleading(scenario)
 }
 
 /// Returns the remarks to print beside the verdicts of `scenario`. They warn of a reduced cluster,
 /// of similar zone names, and of settings that mean something else in Cassandra.
 pub fn remarks(scenario: &Scenario) -> Vec<String> {
-    let Spelled { has_handoff, has_local_one, members, .. } = scenario.faults.zones.scope.spelled;
+    let Spelling { has_handoff, has_local_one, ref members, .. } = scenario.spelling;
     let mut all = Vec::from_iter(super::large::remark(scenario));
     let zones = members.iter().flat_map(|member| &member.zone).chain(&scenario.placement.zones);
-    all.extend(dynamo_text_files::internal::similar_zones(zones));
+    all.extend(dynamo_text_files::spelling::similar_zones(zones));
     if has_handoff && is_handoff_misleading(scenario) {
         all.push("Unlike in Cassandra, strict quorums keep no hints for a dead node, even with handoff = \"on\". For its hints, use a spare node, sloppy quorums, `put k pw=2` and `get k strict`.".into());
     }

@@ -2,26 +2,26 @@
 //! `_` for `-`, `true` for `"on"`, and numbers in quotes. Each value keeps its position in the
 //! file, so that error messages point to the right line.
 
-use super::FaultMode;
-pub(super) use dynamo_protocol::internal::plain;
-use dynamo_text_files::internal::{self, normalise_setting, switch};
+use super::FaultSwitch;
+pub(super) use dynamo_protocol::names::plain;
+use dynamo_text_files::spelling::{self, normalise_setting, switch};
 use toml::de::{DeTable, DeValue};
 
 /// The keys outside `[cluster]` whose values are free text, and must not be normalised.
 const VERBATIM: [&str; 3] = ["title", "note", "zone-loss"];
 
 /// The keys outside `[cluster]` that take `on` or `off`, and so also accept `true` and `false`. The
-/// keys of `FaultMode` do too, but are not listed here.
+/// keys of `FaultSwitch` do too, but are not listed here.
 const SWITCHES: [&str; 3] = ["restored-disks", "tombstones", "hints"];
 
 pub(super) fn normalise(table: &mut DeTable<'_>) {
-    internal::normalise(table, normalise_value);
+    spelling::normalise(table, normalise_value);
 }
 
 fn normalise_value(key: &str, value: &mut DeValue<'_>) {
     match value {
         _ if VERBATIM.contains(&key) => {}
-        DeValue::Boolean(is_on) if SWITCHES.contains(&key) || key.parse::<FaultMode>().is_ok() => {
+        DeValue::Boolean(is_on) if SWITCHES.contains(&key) || FaultSwitch::named(key).is_some() => {
             *value = DeValue::String(switch(*is_on).into());
         }
         DeValue::String(text) if key == "steps" => *text = step(text).into(),

@@ -137,7 +137,6 @@ impl fmt::Display for Put<'_> {
 
 /// Removes a suffix such as `~7` from a key. Such a suffix only moves the key to another position
 /// on the ring.
-#[doc(hidden)]
 pub fn stem(key: &str) -> &str {
     let is_number = |text: &str| text.parse::<u32>().is_ok_and(|it| it.to_string() == text);
     key.rsplit_once('~').filter(|(_, number)| is_number(number)).map_or(key, |(stem, _)| stem)

@@ -2,7 +2,7 @@
 
 use super::{Problem, ScenarioError, limits::between};
 use dynamo_protocol::{names, settings::Given};
-use dynamo_text_files::internal::{given, look_alike_at};
+use dynamo_text_files::spelling::{given, look_alike_at};
 use std::str::FromStr;
 use toml::{
     Spanned,

@@ -12,19 +12,6 @@ use dynamo_protocol::names::unknown;
 pub(super) const CUTS: &str = "zone-cuts";
 pub(super) const LOSS: &str = "zone-loss";
 
-/// Restricts network partitions to the borders between zones, and disk losses to one zone.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct ZoneFaults {
-    /// If true, a network partition may only cut between zones, and never splits a zone.
-    pub cuts: bool,
-    /// If set, only one zone loses disks. The value is the index of that zone's first node.
-    pub(crate) lost: Option<u8>,
-    /// Newer parts of the scenario, such as `[search]`, that have nothing to do with zones. They
-    /// are stored here because a new field in `Scenario` would break the released API (see
-    /// `scope.rs`).
-    pub(crate) scope: super::scope::Scope,
-}
-
 /// Parses `zone-cuts` and `zone-loss` from `[faults]`, and stores them in `scenario.faults`.
 pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), ScenarioError> {
     let Some(table) = root.table("[faults]")? else { return Ok(()) };
@@ -42,7 +29,7 @@ pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), Scen
                 "remove one of the two keys",
             ));
         }
-        (faults.zones.cuts, faults.budgets[Fault::Partition]) = (true, cuts);
+        (faults.zone_cuts, faults.budgets[Fault::Partition]) = (true, cuts);
     }
     if let Some(zone) = table.string(LOSS)? {
         let Some(first) = zones.iter().position(|known| known == zone) else {
@@ -51,7 +38,7 @@ pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), Scen
                 names => table.problem_with(LOSS, unknown("zone", zone, names)),
             });
         };
-        faults.zones.lost = Some(first as u8);
+        faults.lost_zone = Some(first as u8);
         if table.integer(Fault::DiskLoss.budget())?.is_none() {
             let nodes = zones.iter().filter(|known| *known == zone).count() as u8;
             faults.budgets[Fault::DiskLoss] = nodes.min(MAX_BUDGET);
@@ -62,22 +49,19 @@ pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), Scen
 
 impl Scenario {
     /// The only zone that loses disks, if the scenario names one.
-    #[doc(hidden)]
     pub fn lost_zone(&self) -> Option<&String> {
-        self.placement.zone(self.faults.zones.lost?.into())
+        self.placement.zone(self.faults.lost_zone?.into())
     }
 
-    #[doc(hidden)]
     pub fn may_lose_disk(&self, node: NodeId) -> bool {
         self.lost_zone().is_none_or(|zone| self.placement.zone(node.0) == Some(zone))
     }
 
     /// Whether a network partition may separate the nodes in the bit set `side` from all other
     /// nodes.
-    #[doc(hidden)]
     pub fn may_separate(&self, side: u8) -> bool {
         let all = (1 << self.cluster.nodes) - 1;
         let zones = |nodes| self.placement.zones_of(nodes);
-        !self.faults.zones.cuts || zones(side.into()) + zones(all & !u32::from(side)) == zones(all)
+        !self.faults.zone_cuts || zones(side.into()) + zones(all & !u32::from(side)) == zones(all)
     }
 }

@@ -98,7 +98,7 @@ impl Bulk {
         Bulk::connect_to(book.cluster(), &book.nodes(0), secrets, timeout)
     }
 
-    pub(super) fn connect_to(
+    pub fn connect_to(
         cluster: Option<LayoutHash>,
         nodes: &[SocketAddr],
         secrets: Option<&Secrets>,
@@ -135,7 +135,6 @@ impl Bulk {
     }
 
     /// Makes scans read only the copies and hints of `node`, which need not be a member.
-    #[doc(hidden)]
     pub fn only_of(mut self, node: SocketAddr) -> Result<Bulk> {
         let pong = self.caller.ping(node, self.timeout)?;
         let (id, _) = pong.with_context(|| format!("{node} does not answer"))?;
@@ -179,7 +178,7 @@ impl Bulk {
         self.scan_within(span, &mut Horizons::without(self.members().into_keys()))
     }
 
-    pub(super) fn scan_within(&mut self, span: &Span, horizons: &mut Horizons) -> Result<Copies> {
+    pub fn scan_within(&mut self, span: &Span, horizons: &mut Horizons) -> Result<Copies> {
         if let Some((node, _)) = self.only {
             return self.scan_one(node, span, horizons);
         }
@@ -201,7 +200,7 @@ impl Bulk {
             let has_changed = self.refresh();
             ensure!(
                 has_changed || !waits_for_all || Instant::now() < deadline,
-                "writes could be missing, because these nodes are down, refilling or of an earlier version: {}; see `dynamo status`",
+                "writes could be missing, because these nodes are down or refilling: {}; see `dynamo status`",
                 names.join(" ")
             );
             (self.absent, waits_for_all) = (BTreeSet::new(), true);
@@ -266,30 +265,20 @@ impl Bulk {
     }
 
     /// Tells `nodes` that the cluster has just been seen whole.
-    pub(super) fn report_whole(&mut self, nodes: &[NodeId]) -> Result<()> {
+    pub fn report_whole(&mut self, nodes: &[NodeId]) -> Result<()> {
         let (nonce, members) = (rand::random(), self.members());
         let known = nodes.iter().filter(|node| members.contains_key(node));
         self.ask(nonce, known.map(|node| (*node, Frame::SeenWhole { nonce })).collect()).map(drop)
     }
 
-    /// Sends `scan` to every member, and returns the page of each member that answers. Asks a
-    /// member a second time if it runs an earlier release, which does not support horizons.
+    /// Sends `scan` to every member, and returns the page of each member that answers.
     fn pages(&mut self, scan: &Scan, horizons: &mut Horizons) -> Result<BTreeMap<NodeId, Page>> {
-        let (mut pages, mut open) = (BTreeMap::new(), Vec::from_iter(self.members().into_keys()));
-        while !open.is_empty() {
-            let requests =
-                open.drain(..).map(|node| (node, horizons.request(node, scan))).collect();
-            for (node, answer) in self.ask_pages(requests)? {
-                match horizons.answer(answer) {
-                    Some(page) => _ = pages.insert(node, page),
-                    None => open.push(node),
-                }
-            }
-        }
-        Ok(pages)
+        let requests = self.members().into_keys().map(|node| (node, horizons.request(node, scan)));
+        let answers = self.ask_pages(requests.collect())?.into_iter();
+        Ok(answers.filter_map(|(node, page)| Some((node, horizons.answer(page)?))).collect())
     }
 
-    pub(super) fn ask_pages(
+    pub fn ask_pages(
         &mut self,
         requests: BTreeMap<NodeId, Scan>,
     ) -> Result<BTreeMap<NodeId, Page>> {
@@ -328,8 +317,7 @@ impl Bulk {
         }
         // Send an empty import first if this import is large, or if an owner has not accepted an
         // import from this client yet. A node accepts frames over 2 MiB only from an address that
-        // has imported before. The answer also reveals whether the node can read cluster stamps,
-        // the cluster ids on requests, which older releases cannot.
+        // has imported before.
         let nothing = shares.keys().map(|owner| (*owner, Vec::new())).collect();
         let bytes: usize = objects.iter().map(|(_, object)| object.value_bytes()).sum();
         if bytes > 1 << 19 || shares.keys().any(|owner| !self.reached.contains(owner)) {
@@ -433,4 +421,13 @@ fn membership_at(caller: &mut Caller, node: SocketAddr) -> Option<(Arc<Membershi
     let status = caller.examine(node, Digests::Layout, PING_TIMEOUT).ok()??;
     let addresses = Addresses::told_by(node, &status);
     Some((status.members?.membership, addresses))
+}
+
+impl Bulk {
+    /// Returns the addresses at which this connection contacts the members. They distinguish a cluster that was
+    /// restored from a backup from its original, whereas the addresses in the layout are the same in
+    /// both.
+    pub fn called_by(&self) -> Vec<SocketAddr> {
+        self.members().into_values().flatten().collect()
+    }
 }

@@ -95,12 +95,8 @@ impl Client {
         let Some(first) = keys.first() else { return Ok(Vec::new()) };
         let nodes = self.candidates(first, false)?;
         let mut answers = self.ask_in_turn(nodes, keys, self.quorum(false))?;
-        let is_unanswered = answers.iter().all(Option::is_none);
-        if is_unanswered && self.follows_new_cluster() {
+        if answers.iter().all(Option::is_none) && self.follows_new_cluster() {
             return self.answers(keys);
-        }
-        if is_unanswered && self.is_too_old(self.current, false)? {
-            answers.fill(Some(Answer::Refused(Refusal::NoLevels)));
         }
         self.ask_for_owners(keys, &mut answers)?;
         Ok(answers)

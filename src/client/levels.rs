@@ -1,19 +1,12 @@
 //! Consistency levels of a client's requests.
 
 use super::{Client, Level, Quorum};
-use crate::wire::caller::PING_TIMEOUT;
-use dynamo_transport::status::{Digests, LEVELS};
-use std::collections::BTreeSet;
-use std::io;
-use std::net::SocketAddr;
 
 /// The consistency levels of a client's gets and puts.
 #[derive(Debug, Default)]
 pub(super) struct Levels {
     read: Level,
     write: Level,
-    /// The nodes that have confirmed that they support consistency levels.
-    understood_by: BTreeSet<SocketAddr>,
 }
 
 impl Client {
@@ -48,18 +41,5 @@ impl Client {
 
     pub(super) fn level(&self, is_put: bool) -> Option<Level> {
         self.quorum(is_put)?.level()
-    }
-
-    /// Whether `node` runs an old release that cannot handle the consistency level of the next
-    /// request. Such a node would drop the request silently. Do not call this while a request is in
-    /// flight.
-    pub(super) fn is_too_old(&mut self, node: SocketAddr, is_put: bool) -> io::Result<bool> {
-        if self.level(is_put).is_none() || self.levels.understood_by.contains(&node) {
-            return Ok(false);
-        }
-        let status = self.caller.examine(node, Digests::Layout, PING_TIMEOUT)?;
-        let understands = status.map(|status| status.counters.contains_key(LEVELS));
-        self.levels.understood_by.extend((understands == Some(true)).then_some(node));
-        Ok(understands == Some(false))
     }
 }

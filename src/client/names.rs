@@ -216,6 +216,13 @@ impl Names {
     }
 }
 
+/// Chooses one of the addresses that a host name resolves to. Prefers the `known` address if it is
+/// still among them, because name servers change the order of their answers.
+pub fn choose_address(known: Option<SocketAddr>, found: &[SocketAddr]) -> Option<SocketAddr> {
+    let first = found.iter().find(|address| address.is_ipv4()).or(found.first());
+    known.filter(|known| found.contains(known)).or(first.copied())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

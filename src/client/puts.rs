@@ -8,7 +8,7 @@ use super::outgoing::Outgoing;
 use super::watch::{Event, Watch};
 use super::{Batch, Candidates, Client, Context, Doubt, Key, PutError, Value};
 use dynamo_protocol::ids::{NodeId, RequestId};
-use dynamo_protocol::internal::PutResult;
+use dynamo_protocol::message::PutResult;
 use dynamo_protocol::message::{Answer, Operation, Refusal, Replicas, Request};
 use dynamo_transport::codec::Frame;
 use dynamo_transport::uploads::PutBody;
@@ -50,13 +50,11 @@ struct Share {
 
 /// Whether the put was certainly not applied, and may be sent to another node.
 fn can_move(outcome: &Outcome) -> bool {
-    use Refusal::{Busy, DiskFull, LevelTooHigh, NoLevels, NotAMember, NotAnOwner};
+    use Refusal::{Busy, DiskFull, LevelTooHigh, NotAMember, NotAnOwner};
     matches!(
         outcome.1,
         Err(PutError::NobodyThere
-            | PutError::Refused(
-                Busy | DiskFull | LevelTooHigh | NoLevels | NotAMember | NotAnOwner
-            ))
+            | PutError::Refused(Busy | DiskFull | LevelTooHigh | NotAMember | NotAnOwner))
     )
 }
 
@@ -109,7 +107,6 @@ impl Client {
 
     /// Like [`Client::put_all`], but calls `is_wanted` before it sends puts to a node. If
     /// `is_wanted` returns false, the remaining puts are not sent, and fail as refused.
-    #[doc(hidden)]
     pub fn put_all_while(
         &mut self,
         puts: &[&Put],
@@ -216,10 +213,7 @@ impl Client {
             let places;
             (places, left) = left.into_iter().partition(fits);
             places.iter().for_each(|index| tried[*index].push(node));
-            if self.is_too_old(node, true)? {
-                places.iter().for_each(|index| refuse([&mut outcomes[*index]], Refusal::NoLevels));
-                left.extend(places);
-            } else if let Some(share) = shares.iter_mut().find(|share| share.node == node) {
+            if let Some(share) = shares.iter_mut().find(|share| share.node == node) {
                 // Add the puts to the node's existing share, because each share gets its own
                 // `Watch`. Pongs reach only the first `Watch` of a node, and puts are resent only
                 // after a pong. So a second `Watch` would never resend its puts.

@@ -85,7 +85,6 @@ impl Config {
 
     /// Makes background work handle only one item per page or batch. The model checker then needs
     /// only two keys to exercise the code that continues with a second page or batch.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_small_batches(self) -> Config {
         Config { has_small_batches: true, ..self }

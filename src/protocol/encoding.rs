@@ -41,9 +41,8 @@ impl Flavor for Append<'_> {
     }
 }
 
-/// Extends a one-byte field of an already released format, so that the field can store a `T`.
-/// Earlier releases never write the byte 0 here, so 0 now means that a `T` follows. All other bytes
-/// keep their encoding, so existing hashes do not change.
+/// A field of a stored format that holds either one byte other than 0, or the byte 0 and then a `T`.
+/// The hashes of layouts depend on this encoding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Extended<T> {
     Byte(u8),

@@ -63,8 +63,8 @@ pub const MAX_ROOTS: usize = 48;
 pub(crate) const MAX_COMPARED_RANGES: usize = 8;
 
 /// The number of tombstones in a small vote. (Nodes vote to agree that tombstones can be removed.)
-/// A node falls back to this size after a larger vote has failed, because nodes of earlier releases
-/// ignore larger votes.
+/// A node falls back to this size after a larger vote has failed, because a link may be too slow
+/// for a larger one.
 pub const REAP_BATCH: usize = 64;
 
 /// The maximum number of tombstones in one vote on their removal. It bounds the work of one step,
@@ -105,4 +105,4 @@ pub(crate) const MAX_DECLARATIONS: u32 = 1 << 20;
 
 /// The limit on the bytes of values that a node reads in one step of a background scan: the cleanup
 /// after a layout change, or the rebuild of its indexes. The step ends once the limit is reached.
-pub(crate) const BATCH_BYTES: usize = 1024 * 1024;
+pub const BATCH_BYTES: usize = 1024 * 1024;

@@ -132,6 +132,13 @@ fn edits(from: &str, to: &str) -> usize {
     edits[from.len()][to.len()]
 }
 
+/// Normalises a name that a user has typed: converts it to lower case, replaces `_` by `-`, and
+/// collapses white space to single spaces.
+pub fn plain(text: &str) -> String {
+    let words = Vec::from_iter(text.split_whitespace());
+    words.join(" ").to_lowercase().replace('_', "-")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -12,7 +12,6 @@ macro_rules! decisions {
     ($($decision:literal: $safe:literal $(, $Wrong:ident = $choice:literal)+;)*) => {
         /// A deliberately wrong protocol choice, which re-creates a known bug. The comments in
         /// `policy.rs` describe each choice.
-        #[doc(hidden)]
         #[derive(Clone, Copy, Debug)]
         pub enum Wrong {
             $($($Wrong,)+)*

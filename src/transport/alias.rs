@@ -7,8 +7,7 @@
 //! none of them. So no put is applied twice, and this does not depend on any clock.
 //!
 //! A ping asks for the alias with the first 32 bits of its nonce, and the pong has the alias in
-//! place of the node's id. Nodes up to 0.1.6 answer with their id, which then serves as their
-//! alias.
+//! place of the node's id.
 
 use dynamo_protocol::ids::NodeId;
 
@@ -42,7 +41,7 @@ impl PingFor {
     }
 
     /// Reads from a ping's nonce which name the sender wants. Returns `None` if the nonce encodes
-    /// no such request, as in all pings of version 0.1.6.
+    /// no such request.
     pub fn of(nonce: u64) -> Option<PingFor> {
         match nonce & !LOW_BITS {
             ASKS_FOR_ALIAS => Some(PingFor::Alias),

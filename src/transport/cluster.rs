@@ -10,7 +10,7 @@ pub const CLUSTER_NAME: &str = "cluster-name ";
 #[derive(Clone, Debug, Default)]
 pub struct Cluster {
     pub id: LayoutHash,
-    /// `None` if the cluster has no name, or the node runs version 0.1.3 or earlier.
+    /// `None` if the cluster has no name.
     pub name: Option<String>,
 }
 

@@ -43,8 +43,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 /// The version of the wire format for datagrams without a stamp (the id of the sender's cluster). A
-/// change inside [`Frame`] needs a new version. A new variant at the end of an enum does not,
-/// because nodes of earlier releases drop frames that they cannot read.
+/// change inside [`Frame`] needs a new version. A new variant at the end of an enum does not.
+/// A node that cannot read a frame drops it, together with the later frames of its datagram, and
+/// 0.1.7 drops the whole datagram. So send a new variant in a datagram of its own for one release.
 pub const FORMAT_VERSION: u8 = 8;
 
 /// The maximum size of a datagram, in bytes. QUIC requires network paths to carry 1200 bytes, so
@@ -72,6 +73,7 @@ pub(crate) const ACKNOWLEDGED_AHEAD: u16 = 256;
 pub(crate) const SHARES: u64 = 1 << 63;
 
 /// A sender sets this bit in its message ids to announce that it can read [`Frame::Outline`].
+/// Nodes of 0.1.7 send no outline without it.
 pub(super) const OUTLINES: u64 = 1 << 62;
 
 /// The maximum number of frames in one datagram. This limits traffic amplification: one forged
@@ -409,11 +411,14 @@ pub fn decode(bytes: &[u8]) -> Result<Frame, Refused> {
     }
 }
 
-/// Decodes a datagram payload that holds one or more complete frames.
+/// Decodes a datagram payload that holds one or more complete frames. If a frame cannot be read,
+/// returns the frames before it. The later frames cannot be found, because a frame has no length.
 pub fn decode_all(mut piece: &[u8]) -> Result<Vec<Frame>, Refused> {
     let mut frames = Vec::new();
     loop {
-        let (frame, rest) = postcard::take_from_bytes(piece).map_err(|_| Refused::Malformed)?;
+        let Ok((frame, rest)) = postcard::take_from_bytes(piece) else {
+            return if frames.is_empty() { Err(Refused::Malformed) } else { Ok(frames) };
+        };
         // Reserve space for all frames, assuming that they are as long as the first frame.
         if frames.is_empty() {
             frames.reserve_exact(MAX_SHARED.min(piece.len() / (piece.len() - rest.len())));
@@ -425,4 +430,11 @@ pub fn decode_all(mut piece: &[u8]) -> Result<Vec<Frame>, Refused> {
             rest => piece = rest,
         }
     }
+}
+
+/// Decodes the frames of an unfragmented datagram. Skips the cluster id (stamp), if the datagram
+/// has one.
+pub fn frames_of(datagram: &[u8]) -> Result<Vec<Frame>, Refused> {
+    let (format, _, piece) = Header::parse_any(datagram)?;
+    decode_all(format.split(piece)?.1)
 }

@@ -1,11 +1,8 @@
 //! *Inquiries* are the requests with which a client scans keys or compares replicas. They let a
 //! node omit new records, so that the scan or comparison ends even while other clients write.
 //!
-//! To stay compatible with earlier releases, an inquiry is not a new kind of `Frame`. It is encoded
-//! in a [`Scan`] that asks for zero keys with the prefix `TAG`. Its result is encoded in the
-//! field `next` of a page without objects. Releases up to 3b4900b4 answer such a scan with an
-//! ordinary page, which never has a `next` without objects. So the client can see from the answer
-//! that a node does not support inquiries, and needs no timeout for that.
+//! On the wire, an inquiry is a [`Scan`] that asks for zero keys with the prefix `TAG`. Its result
+//! is encoded in the field `next` of a page without objects.
 
 use super::scan::{Copies, Page, Scan, Span};
 use dynamo_protocol::encoding;
@@ -85,7 +82,7 @@ fn as_key(content: &impl Serialize) -> Key {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Horizons {
     known: BTreeMap<NodeId, Horizon>,
-    /// The nodes that get ordinary scans, such as those that do not understand inquiries.
+    /// The nodes that get ordinary scans.
     ordinary: BTreeSet<NodeId>,
 }
 
@@ -124,17 +121,12 @@ impl Horizons {
         self.wrap(node, &Inquiry::Copies(scan.clone()))
     }
 
-    /// Decodes the answer to [`Horizons::request`]. Returns `None` if the node runs an earlier
-    /// release without inquiries. The caller must then ask that node again, and the new request is
-    /// an ordinary scan.
+    /// Decodes the answer to [`Horizons::request`]. Returns `None` if the page is not such an answer.
     pub fn answer(&mut self, page: Page) -> Option<Page> {
         if self.ordinary.contains(&page.node) {
             return Some(page);
         }
-        let Some(Excerpt::Copies(copies)) = self.open(&page) else {
-            self.ordinary.insert(page.node);
-            return None;
-        };
+        let Some(Excerpt::Copies(copies)) = self.open(&page) else { return None };
         Some(Page { copies, ..page })
     }
 }

@@ -1,7 +1,7 @@
 //! Classifies messages into the four legs of the WARS model from the paper on Probabilistically
 //! Bounded Staleness (PBS), so that each leg can have its own latency.
 
-use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
+use dynamo_protocol::message::{Message, Role};
 
 /// The kind of a message in the WARS latency model: write, acknowledgement, read or response. A
 /// message that belongs to no put or get counts as an acknowledgement.
@@ -19,11 +19,18 @@ pub enum Leg {
 
 impl Leg {
     pub fn of(message: &Message) -> Leg {
-        match message {
-            Message::SameLayout(SameLayout::Replicate { .. }) => Leg::Write,
-            Message::SameLayout(SameLayout::Read { .. }) => Leg::Read,
-            Message::AnyLayout(AnyLayout::Copy { .. }) => Leg::Answer,
-            _ => Leg::Acknowledgement,
+        match message.role() {
+            Role::Write(_) => Leg::Write,
+            Role::Read(_) => Leg::Read,
+            Role::ReadAnswer(_) => Leg::Answer,
+            Role::Confirm(_)
+            | Role::Forward(_)
+            | Role::Acknowledgement(_)
+            | Role::Repair
+            | Role::Transfer
+            | Role::Bookkeeping
+            | Role::Gossip
+            | Role::Notice => Leg::Acknowledgement,
         }
     }
 }

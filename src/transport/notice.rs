@@ -1,7 +1,7 @@
 //! A *notice* warns a client of a node's state, before the client sends that node a put.
 //!
 //! A node sends a notice just before a pong or a reply, in the same datagram. The notice is encoded
-//! as a reply to a request id that no real request has, so clients of earlier releases ignore it.
+//! as a reply to a request id that no real request has.
 
 use super::codec::Frame;
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId};

@@ -56,7 +56,6 @@ impl Status {
     /// Whether the node is fetching all its keys again, as after a lost disk. Releases up to
     /// 426f05fb do not report this. For them, it is inferred from a refill that runs while no
     /// layout change is in progress.
-    #[doc(hidden)]
     pub fn refills_all(&self) -> bool {
         let is_settled = |its: &Members| its.membership.view().phase == Phase::Settled;
         self.counters.contains_key(REFILLS_ALL)
@@ -65,7 +64,6 @@ impl Status {
 
     /// Whether the node is still fetching its data, and its layout was confirmed by an operator
     /// (`dynamo admin up`) instead of by another member.
-    #[doc(hidden)]
     pub fn is_vouched(&self) -> bool {
         self.counters.contains_key(VOUCHED)
     }
@@ -77,7 +75,6 @@ impl Status {
 
     /// Whether the cluster uses dotted version vectors. Only an answer to [`Digests::Layout`]
     /// reports this. Returns `None` for other answers, and for releases up to 426f05fb.
-    #[doc(hidden)]
     pub fn has_dots(&self) -> Option<bool> {
         self.counters.get(DOTTED).map(|it| *it > 0)
     }
@@ -87,8 +84,8 @@ impl Status {
         self.counters.get(STORE_ID).copied()
     }
 
-    /// Returns N, R and W under `layout`. This status must be an answer to [`Digests::Layout`].
-    /// Returns `None` if the node runs a release that cannot change N, R and W.
+    /// Returns N, R and W under `layout`. This status must be an answer to [`Digests::Layout`];
+    /// otherwise the result is `None`.
     pub fn replication(&self, layout: &Layout) -> Option<Replication> {
         let [r, w] = FOUNDING_QUORUMS.map(|name| u8::try_from(*self.counters.get(name)?).ok());
         let founding = Replication { n: layout.n(), r: r?, w: w? };
@@ -128,9 +125,8 @@ pub const VOUCHED: &str = "vouched";
 /// configuration.
 pub const STORE_ID: &str = "store-id";
 
-/// A key in [`Status::counters`] that shows that the node supports consistency levels. It appears
-/// in answers to [`Digests::Layout`].
-#[doc(hidden)]
+/// A key in [`Status::counters`] that clients of 0.1.7 look for before they send a consistency
+/// level. It appears in answers to [`Digests::Layout`].
 pub const LEVELS: &str = "levels";
 
 /// The keys in [`Status::counters`] for R and W from the node's configuration file. They appear in
@@ -181,7 +177,6 @@ impl Status {
 
     /// Returns the layouts that compete with the node's own layout for the same version number.
     /// Each comes with one peer that uses it. The cluster is split while such a layout exists.
-    #[doc(hidden)]
     pub fn rivals(&self) -> impl Iterator<Item = (NodeId, &str)> {
         self.counters.iter().filter_map(|(name, id)| Some((NodeId(*id), name.strip_prefix(RIVAL)?)))
     }
@@ -189,7 +184,6 @@ impl Status {
     /// Returns the members whose real address differs from the one in the layout. Clients cannot
     /// find these addresses themselves, because a layout has no host names. This status must be the
     /// answer to [`Digests::Layout`] from the node at `asked`.
-    #[doc(hidden)]
     pub fn moved(&self, asked: SocketAddr) -> BTreeMap<NodeId, SocketAddr> {
         let others = self.counters.iter().filter_map(|(name, id)| {
             Some((NodeId(*id), name.strip_prefix(MOVED_TO)?.parse().ok()?))
@@ -268,6 +262,19 @@ pub fn of_layouts<'a>(
         all.entry(member.id).or_default().extend(member.address.parse::<SocketAddr>());
     }
     all
+}
+
+impl Status {
+    /// Returns the address at which a client can reach each member. This status must be the answer to
+    /// `Digests::Layout` from the node at `asked`.
+    pub fn addresses(&self, asked: SocketAddr) -> Vec<(NodeId, SocketAddr)> {
+        let (moved, mut all) = (self.moved(asked), Vec::new());
+        for member in self.members.iter().flat_map(|it| it.membership.members()) {
+            let address = moved.get(&member.id).copied().or(member.address.parse().ok());
+            all.extend(address.map(|it| (member.id, it)));
+        }
+        all
+    }
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 //! dropped.
 
 use super::codec::{Frame, MAX_PIECE_BYTES};
-use dynamo_protocol::message::{Answer, AnyLayout, Message, Operation, Request, SameLayout};
+use dynamo_protocol::message::{Answer, AnyLayout, Message, Operation, Request, Role, SameLayout};
 use std::hash::Hash;
 
 /// A frame counts as short if it needs at most this many datagrams (pieces). Such a frame fits into
@@ -97,19 +97,13 @@ pub fn value_bytes(frame: &Frame) -> usize {
 }
 
 pub fn is_repair(message: &Message) -> bool {
-    matches!(
-        message,
-        Message::SameLayout(SameLayout::Swap { .. }) | Message::AnyLayout(AnyLayout::Repair { .. })
-    )
+    message.role() == Role::Repair
 }
 
 /// Returns the total size of the values in a large background message: a hint, a page of missing
 /// data, or a repair. Returns `None` for other messages, and if the values fit into one datagram.
 pub fn large_background(message: &Message) -> Option<usize> {
-    let is_batch = matches!(
-        message,
-        Message::SameLayout(SameLayout::Handoff { .. } | SameLayout::RefillPage { .. })
-    );
+    let is_batch = message.role() == Role::Transfer;
     let bytes = || message.objects().map(|(_, object)| object.value_bytes()).sum();
     (is_batch || is_repair(message)).then(bytes).filter(|bytes| *bytes > MAX_PIECE_BYTES)
 }

@@ -2,7 +2,7 @@
 
 use crate::chromium::{LAPTOP, Page};
 use crate::served::Served;
-use dynamo_harness::internal::{command, finish};
+use dynamo_harness::commands::{command, finish};
 use dynamo_web::Query;
 use std::path::Path;
 

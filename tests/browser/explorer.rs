@@ -3,7 +3,7 @@
 
 use crate::chromium::{DESKTOP, Page};
 use dynamo_harness::Serving;
-use dynamo_harness::internal::command;
+use dynamo_harness::commands::command;
 use serde_json::Value;
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};

@@ -2,7 +2,7 @@
 
 use crate::chromium::{DESKTOP, Page};
 use crate::tour;
-use dynamo_harness::internal::{command, finish};
+use dynamo_harness::commands::{command, finish};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;

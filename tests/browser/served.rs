@@ -3,7 +3,7 @@
 use crate::chromium::{DESKTOP, Page};
 use crate::tour;
 use dynamo_harness::Serving;
-use dynamo_harness::internal::command;
+use dynamo_harness::commands::command;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::process::Stdio;

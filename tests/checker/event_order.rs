@@ -179,8 +179,8 @@ fn no_reduction_changes_the_outcomes_and_their_runs_replay() {
         scenario.expect.clear();
         scenario.set_outcomes(whole.into_iter().map(|it| (it, true)));
         for line in Check::new(&scenario).run().unwrap().outcomes() {
-            let run = replay_on_core(&TraceFile::of(line.finding.trace.as_ref().expect(&text)))
-                .expect(&text);
+            let run =
+                replay_on_core(&TraceFile::of(line.trace.as_ref().expect(&text))).expect(&text);
             replay(&run, Venue::Sim, "".as_ref(), &mut |_| ()).expect(&text);
         }
     }

@@ -7,10 +7,8 @@ use crate::checker::explore::Page;
 use crate::support::{command, out, root};
 use dynamo::{Check, Limits, Scenario};
 use dynamo_models::check::Outcome;
-use dynamo_models::check::internal::{
-    Conclusion, caveats, conclusions, placements, remarks, with_examples,
-};
-use dynamo_models::scenario::internal::SCHEMA;
+use dynamo_models::check::{Conclusion, caveats, placements, remarks};
+use dynamo_models::scenario::SCHEMA;
 use dynamo_web::{Query, Work, cluster::Clusters};
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -86,9 +84,9 @@ fn cases() -> &'static [(PathBuf, Vec<Conclusion>)] {
     static CASES: LazyLock<Vec<(PathBuf, Vec<Conclusion>)>> = LazyLock::new(|| {
         let (mut cases, mut said) = (Vec::new(), String::new());
         for file in files() {
-            let report = with_examples(Check::new(&Scenario::load(&file).unwrap())).run().unwrap();
+            let report = Check::new(&Scenario::load(&file).unwrap()).with_examples().run().unwrap();
             assert_eq!(report.outcome(), Outcome::AsExpected, "{report}");
-            let expected = conclusions(&report);
+            let expected = report.conclusions();
             said += &format!("{report} {}", caveats(&expected).join(" "));
             cases.push((file, expected));
         }

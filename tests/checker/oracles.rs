@@ -4,7 +4,7 @@
 
 #![cfg(feature = "verify")]
 
-use dynamo_models::check::{Check, Verdict, internal::with_other_owners};
+use dynamo_models::check::{Check, Verdict};
 use dynamo_models::cluster_model::{Action, ClusterModel, Host, Phase, Puts, State};
 use dynamo_models::scenario::{Museum, Property, Scenario, Versioning};
 use dynamo_models::search::Limits;
@@ -381,18 +381,18 @@ fn the_history_agrees_with_the_model() {
         let limits = Limits { states: Some(3_000), ..Limits::default() };
         let expect = PROPERTIES.map(|property| (property, None)).to_vec();
         let asked = Scenario { expect, ..scenario.clone() };
-        let report = with_other_owners(Check::new(&asked), false).limits(limits).run().unwrap();
-        for judgement in &report.judgements {
-            if let Verdict::Refuted(trace) = &judgement.verdict {
+        let report = Check::new(&asked).with_other_owners(false).limits(limits).run().unwrap();
+        for finding in report.properties() {
+            if let Some(trace) = &finding.actions() {
                 // Use the model in which the counterexample was found. It may place the keys on
                 // other nodes than the original scenario does.
-                let placed = report.model_of(judgement.property);
+                let placed = report.model_of(finding.property().unwrap());
                 let watched = Watched::new(placed.scenario(), Withheld::Nothing);
                 let mut left = trace.iter().cloned();
                 let mut next = |_: &[Action]| left.next();
-                watched
-                    .follow(&mut next, &mut compared)
-                    .unwrap_or_else(|what| panic!("{name}, {}: {what}", judgement.property));
+                watched.follow(&mut next, &mut compared).unwrap_or_else(|what| {
+                    panic!("{name}, {}: {what}", finding.property().unwrap())
+                });
             }
         }
     }

@@ -4,9 +4,9 @@
 
 use crate::checker::event_order::{check, is_possible, parse};
 use crate::support::{command, dynamo, dynamo_with, file, finish, out};
-use dynamo_models::check::internal::{conclusions, remarks};
+use dynamo_models::check::remarks;
 use dynamo_models::check::{Check, Encoding, Method, Outcome};
-use dynamo_models::cluster_model::{ClusterModel, internal::Explanation};
+use dynamo_models::cluster_model::{ClusterModel, Explanation};
 use dynamo_models::scenario::{Feature, Part, Property, Scenario, Switch};
 use dynamo_models::trace::{Trace, TraceFile, replay_on_core};
 use dynamo_testbed::replay::{Venue, replay};
@@ -23,10 +23,10 @@ fn a_put_survives_one_of_seven_nodes_down_but_not_two() {
         for encoding in [Encoding::Cluster, Encoding::Actor] {
             let report = Check::new(&scenario).encoding(encoding).run().unwrap();
             let one = &report.outcomes()[0];
-            assert_eq!((one.name(), report.outcome()), (verdict, Outcome::AsExpected));
-            assert_eq!(one.search.method(), Some(Method::Exhaustive));
-            assert_eq!(conclusions(&report)[0].caveats().is_empty(), down != "[5, 6]");
-            if let Some(run) = &one.finding.trace {
+            assert_eq!((one.word(), report.outcome()), (verdict, Outcome::AsExpected));
+            assert_eq!(one.method(), Some(Method::Exhaustive));
+            assert_eq!(report.conclusions()[0].caveats().is_empty(), down != "[5, 6]");
+            if let Some(run) = &one.trace {
                 replay(
                     &replay_on_core(&TraceFile::of(run)).unwrap(),
                     Venue::Sim,
@@ -140,7 +140,7 @@ fn a_word_with_another_meaning_gets_a_remark() {
     ] {
         let rest = format!("{rest};outcomes.'c0.1 = failed' = '?'");
         let said =
-            remarks(&conclusions(&check(&format!("{THREE}{settings}"), step, &rest))).concat();
+            remarks(&check(&format!("{THREE}{settings}"), step, &rest).conclusions()).concat();
         assert!(said.contains(remark) && said.is_empty() == remark.is_empty(), "{step}: {said}");
     }
 }
@@ -161,7 +161,7 @@ fn a_never_says_if_it_may_need_an_old_session() {
         let report =
             check(&format!("{THREE}, durability = '{durability}'"), "put k@0,put k@0", &rest);
         assert_eq!(report.outcome(), Outcome::AsExpected);
-        assert_eq!(remarks(&conclusions(&report)).concat().contains("session"), is_said, "{fault}");
+        assert_eq!(remarks(&report.conclusions()).concat().contains("session"), is_said, "{fault}");
     }
 }
 
@@ -171,7 +171,7 @@ fn a_cause_names_no_bystander() {
                  policy.moving-fallback = 'dropped';policy.moving-coordinator = 'any-owner';\
                  outcomes.'c0.1 = failed' = '?'";
     let cause =
-        |cluster, steps, rest| conclusions(&check(cluster, steps, rest))[0].cause().unwrap();
+        |cluster, steps, rest| check(cluster, steps, rest).conclusions()[0].cause().unwrap();
     let said = cause("nodes = 3, n = 2, r = 1, w = 2", "put k@0", leave);
     assert!(said.ends_with("it lacked n2."), "{said}");
     let stamped = "nodes = 3, n = 3, r = 2, w = 2, versioning = 'last-writer-wins'";
@@ -270,7 +270,7 @@ fn the_cause_is_that_of_the_run() {
         ),
     ] {
         let report = check(cluster, steps, &format!("{rest};outcomes.'{line}' = '?'"));
-        assert_eq!(conclusions(&report)[0].cause().unwrap(), cause);
+        assert_eq!(report.conclusions()[0].cause().unwrap(), cause);
     }
 }
 
@@ -307,7 +307,7 @@ fn availability_is_empty_beyond_f_nodes_down() {
             "get k",
             &format!("faults.down = {down};expect.available-reads = '?'"),
         );
-        assert_eq!(conclusions(&report)[0].is_good(), is_good);
+        assert_eq!(report.conclusions()[0].is_good(), is_good);
     }
 }
 

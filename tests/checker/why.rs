@@ -84,7 +84,7 @@ fn a_put_can_fail(cluster: &str, down: &[usize]) -> bool {
         faults.down = {down:?}\noutcomes.'c0.1 = failed' = '?'"
     );
     let report = Check::new(&Scenario::parse(&text, "a test").unwrap()).run().unwrap();
-    let status = report.outcomes()[0].finding.status;
+    let status = report.outcomes()[0].status;
     assert_ne!(status, Status::Inconclusive);
     status == Status::Reached
 }

@@ -130,7 +130,7 @@ fn every_file_takes_the_same_spellings() {
         dynamo_simulator::Simulation::read(&folder.path().join("simulation.toml")).unwrap();
     write(&format!("{table}zones = ['EU_1']"));
     let node = NodeConfig::read(&folder.path().join("node.toml")).unwrap();
-    assert_eq!([node.cluster.settings, simulation.setup.cluster.settings], [checked(table); 2]);
+    assert_eq!([node.cluster.settings, simulation.cluster.settings], [checked(table); 2]);
     assert!(node.cluster.name.as_deref() == Some("My_1") && node.data.ends_with("D_1"));
 }
 

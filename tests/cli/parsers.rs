@@ -11,7 +11,7 @@ use dynamo_fixtures::sample::seeds;
 use dynamo_protocol::versions::Versioning;
 use dynamo_testbed::histories::{Assumed, History};
 use dynamo_transport::encryption::{Role, Secret, Secrets};
-use dynamo_udp::internal::ConfigFile;
+use dynamo_udp::ConfigFile;
 use dynamo_udp::local::Plan;
 use std::fs;
 use std::io::Cursor;
@@ -69,10 +69,10 @@ fn readers(cluster: &Cluster) -> Vec<Reader> {
             Scenario::load(file).map(|read| Scenario::parse(&read.to_toml(), "").unwrap()).is_ok()
         }),
         ("exhibit.toml", samples("models/museum", "toml"), 1, |file| {
-            dynamo::scenario::Museum::default().add(&text(file), "").is_ok()
+            dynamo_models::scenario::Museum::default().add(&text(file), "").is_ok()
         }),
         ("simulation.toml", samples("models/simulations", "toml"), 1, |file| {
-            dynamo::sim::Simulation::read(file).is_ok()
+            dynamo::Simulation::read(file).is_ok()
         }),
         ("node.toml", vec![node], 1, |file| ConfigFile::read(file, false).is_ok()),
         ("secrets", vec![Secret::new(Role::Member, [7; 32]).line()], 1, |file| {

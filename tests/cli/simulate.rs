@@ -66,10 +66,10 @@ fn a_step_that_the_proved_model_forbids_is_named_and_fails_the_sweep() {
     assert!(!text(folder.path(), "simulate s.toml --refine off", 0).contains("dynamo prove"));
     // `dynamo simulate` has no flag that plants a bug in the core. So run the buggy core through
     // the library, and pass its result to `dynamo merge` in a file.
-    let setup = dynamo_simulator::Simulation::read(&folder.path().join("s.toml")).unwrap().setup;
+    let setup = dynamo_simulator::Simulation::read(&folder.path().join("s.toml")).unwrap();
     let mut policy = dynamo_protocol::policy::Policy::default();
     assert!(policy.choose("replaces", "nothing-read"));
-    let (_, refinement) = dynamo_simulator::run_with_policy(&setup, 0, policy).unwrap();
+    let (_, refinement) = setup.run_refining(0, policy).unwrap();
     let mut sum: Value = text(folder.path(), "simulate s.toml --json", 0).parse().unwrap();
     sum["refinement"] = serde_json::to_value(refinement).unwrap();
     fs::write(folder.path().join("sum.json"), sum.to_string()).unwrap();
@@ -149,8 +149,7 @@ fn bad_files_and_flags_are_refused_in_one_sentence() {
 #[test]
 fn all_setups_of_the_project_are_read() {
     let files = fs::read_dir("models/simulations").unwrap();
-    let read =
-        files.map(|file| dynamo_simulator::Simulation::read(&file.unwrap().path()).unwrap().setup);
+    let read = files.map(|file| dynamo_simulator::Simulation::read(&file.unwrap().path()).unwrap());
     assert!(read.filter(|setup| !setup.title.is_empty()).count() >= 2);
 }
 
@@ -218,7 +217,7 @@ fn the_table_of_changes_is_checked_and_goes_with_the_results() {
         );
     }
     assert!(text(folder.path(), "merge a b", 0).contains("changes-ended=2"));
-    assert!(refusal(folder.path(), "merge a c").contains("other [changes]"));
+    assert!(refusal(folder.path(), "merge a c").contains("another setup"));
 }
 
 #[test]
@@ -243,7 +242,7 @@ fn the_table_of_the_library_is_checked_and_goes_with_the_results() {
         write(name, &text(folder.path(), &command, 0));
     }
     assert!(text(folder.path(), "merge a b --json", 0).contains(r#""library":{}"#));
-    assert!(refusal(folder.path(), "merge a c").contains("only one of the files has [library]"));
+    assert!(refusal(folder.path(), "merge a c").contains("another setup"));
 }
 
 #[test]

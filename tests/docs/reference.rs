@@ -114,8 +114,9 @@ const SIMULATION: &str = "nodes = 3
 fn the_file_of_the_simulator() {
     let source = read("src/tools/simulator/file/setup.rs") + &read("src/runtime/server/delays.rs");
     let parsed =
-        Value::try_from(toml::from_str::<dynamo_simulator::Setup>(SIMULATION).unwrap()).unwrap();
-    let mut text = keys(&source, "Setup", "The top level", &parsed);
+        Value::try_from(toml::from_str::<dynamo_simulator::Simulation>(SIMULATION).unwrap())
+            .unwrap();
+    let mut text = keys(&source, "Simulation", "The top level", &parsed);
     for (name, path) in [
         ("Lengths", "timers"),
         ("Network", "network"),
@@ -151,7 +152,7 @@ fn the_examples_of_the_simulators_values_parse() {
         assert!(examples.contains('`'), "{kind}");
         for example in examples.split('`').skip(1).step_by(2) {
             let file = format!("{SIMULATION}\n{key} = {example}");
-            toml::from_str::<dynamo_simulator::Setup>(&file).expect(example);
+            toml::from_str::<dynamo_simulator::Simulation>(&file).expect(example);
         }
     }
 }

@@ -1,16 +1,15 @@
 //! Clusters of real processes for the tests and benchmarks of the whole system.
 
 pub mod bench;
-#[doc(hidden)]
-pub mod internal;
+pub mod commands;
 
+use commands::{command, finish};
 use dynamo_client::wire::caller::Caller;
 use dynamo_protocol::settings::Settings;
 use dynamo_transport::status::{Digests, Members, Status};
 use dynamo_udp::client::{Bulk, Client, Key, Read, Secrets};
 use dynamo_udp::config::NodeConfig;
 use dynamo_udp::local::{self, NodeProcess, Plan, Startup};
-use internal::{command, finish};
 pub use rustix::process::Signal;
 use rustix::process::{Pid, kill_process};
 use std::collections::{BTreeMap, BTreeSet};

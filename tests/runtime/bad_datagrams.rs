@@ -207,7 +207,7 @@ fn background(key: &Key, object: &Object) -> Vec<Message> {
     };
     let range = RangeId(u32::MAX);
     let deepest = Path::from_nibbles(&[15; 32]).unwrap();
-    let (refill, after) = (RefillId { life: Incarnation(1), losses: 0 }, None);
+    let (refill, after) = (RefillId { life: Incarnation(1), only_gained: false, losses: 0 }, None);
     let many = |count: usize| vec![(key.clone(), hash); count];
     let page = |objects| {
         let (after, next, lost) = (after.clone(), Some(key.clone()), Some(Incarnation(2)));

@@ -76,7 +76,7 @@ impl ActorEncoding {
         let needs_clock = scenario.cluster.versioning.has_stamps();
         let cluster = "use the cluster encoding";
         refuse(scenario.schedule == Schedule::Sequential, "turns between clients", cluster)?;
-        if let Some(what) = dynamo_scenario::internal::obstacles(scenario).to_plain_actors {
+        if let Some(what) = scenario.obstacles().to_plain_actors {
             refuse(true, what, cluster)?;
         }
         refuse(needs_clock, "clock, which this versioning needs", cluster)?;

@@ -5,7 +5,7 @@
 //! actor `n`, and client `c` of a cluster of N nodes is actor N + c.
 
 use crate::message::{Msg, OwnedTimer};
-use dynamo_cluster_model::internal::write_node;
+use dynamo_cluster_model::write_node;
 use dynamo_cluster_model::{ClusterModel, Disk, client_of, request_id};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ambient, Effect, Effects, Input, Start};

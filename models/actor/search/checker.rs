@@ -16,7 +16,6 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
 use std::thread::sleep;
 use std::time::Duration;
 
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Order {
     BreadthFirst,
@@ -121,7 +120,6 @@ impl<M: Judged> Numbered for Watched<M> {
 
 /// Whether Stateright's checker can decide a property of the cluster model. It cannot decide
 /// convergence or availability.
-#[doc(hidden)]
 pub fn can_judge(property: Question) -> bool {
     !property.is_about_continuations()
 }
@@ -129,7 +127,6 @@ pub fn can_judge(property: Question) -> bool {
 /// Explores a whole model with Stateright's checker. Uses one thread, because results would differ
 /// from run to run with several threads. Stateright reports neither the actions taken nor its
 /// memory use. So the result has no action counts, and only the process-wide memory limit applies.
-#[doc(hidden)]
 pub fn run<M: Judged + Send + Sync + 'static>(
     model: M,
     asked: &[Question],

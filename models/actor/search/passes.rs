@@ -5,7 +5,7 @@ use super::space::ActorSpace;
 use crate::model::ActorCluster;
 use crate::properties::{Claim, UserProperty};
 use dynamo_cluster_model::Action;
-use dynamo_cluster_model::internal::asked_within_bound;
+use dynamo_cluster_model::asked_within_bound;
 use dynamo_cluster_model::search::Space as _;
 use dynamo_cluster_model::search::{self, Exploration, Limits, Marks, Progress, fair_run};
 use dynamo_engine::{self as engine, PropertyKind, Search};

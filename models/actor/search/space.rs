@@ -6,8 +6,8 @@ use crate::model::ActorCluster;
 use crate::properties::UserProperty;
 use crate::state::ActorState;
 use dynamo_cluster_model::Action;
-use dynamo_cluster_model::internal::{DelayBound, Delayed};
 use dynamo_cluster_model::search::{Duty, Goal, Known, Marks, Space};
+use dynamo_cluster_model::{DelayBound, Delayed};
 use dynamo_engine::{Property, Violated};
 
 pub(super) struct ActorSpace<'a> {

@@ -4,7 +4,6 @@
 //! This check of `linearizable` is independent of our own history checker: it shares no code with
 //! `dynamo_properties`.
 
-use dynamo_cluster_model::internal::sent_value;
 use dynamo_cluster_model::{ClusterModel, State, client_of, request_id};
 use dynamo_protocol::ids::{ClientId, Key, RequestId, Value};
 use dynamo_protocol::message::{Answer, Operation, Request};
@@ -121,7 +120,7 @@ impl History {
     /// Creates the history before the first step. It contains only the writes of the scenario's
     /// `[past]`.
     pub(crate) fn of(cluster: &ClusterModel) -> History {
-        let is_asked = cluster.has_history() && cluster.scenario().sought().is_none();
+        let is_asked = cluster.has_history() && cluster.scenario().sought.is_none();
         let operations = is_asked.then(|| Operations::of(cluster));
         History { answers: None, operations, is_linearizable: true }
     }
@@ -181,7 +180,7 @@ impl Operations {
             let Some(id) = name(write.put()) else { continue };
             let Some(key) = plan.key_of_put(id) else { continue };
             let over = write.over.iter().filter_map(|value| name(usize::from(value - 1)));
-            let value = sent_value(cluster, &cluster.founded(), write.put());
+            let value = cluster.sent_value(&cluster.founded(), write.put());
             operations.put(id, (key.clone(), value), over.collect());
             if !write.unanswered {
                 operations.tester.on_return(id, Ret::Stored).expect("the put is open");

@@ -8,9 +8,9 @@
 pub(crate) mod history;
 pub(crate) mod steps;
 
+use dynamo_cluster_model::Delayed;
 use dynamo_cluster_model::State;
 use dynamo_cluster_model::hashed::Hashed;
-use dynamo_cluster_model::internal::Delayed;
 use dynamo_cluster_model::search::Marks;
 use history::History;
 use std::fmt;

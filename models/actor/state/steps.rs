@@ -7,7 +7,6 @@
 use crate::message::{Msg, OwnedTimer};
 use crate::node::{LocalEvent, Machine, NodeActor, NodeState};
 use dynamo_cluster_model::hashed::{Hashed, fingerprint};
-use dynamo_cluster_model::internal::note_step;
 use dynamo_cluster_model::search::Space as _;
 use dynamo_cluster_model::{
     ClusterModel, Disk, Event, Handled, Host, Packed, Process, Table, client_of,
@@ -174,7 +173,7 @@ impl Steps {
             state.network.iter_deliverable().any(|it| (it.dst, it.msg) == (dst, &msg))
         });
         let handled = self.cluster.interned(Host { process, timers: slot.timers.clone() }, effects);
-        self.met.iter().for_each(|met| note_step(met, index, &handled));
+        self.met.iter().for_each(|met| met.note_step(index, &handled));
         (self.slots.intern(Hashed::new(slot)), Arc::new(handled))
     }
 

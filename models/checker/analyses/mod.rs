@@ -12,12 +12,9 @@
 //! | `incident` | reduces a violation in a long run to a shortest counterexample |
 //! | `moment` | turns the state of a key in a real cluster into a scenario |
 //! | `situation` | compares the steps of real nodes with those of a state space |
-//! | `internal` | items for our other crates |
 
 pub mod generator;
 pub mod incident;
-#[doc(hidden)]
-pub mod internal;
 pub mod moment;
 pub mod museum;
 pub mod promises;
@@ -25,3 +22,6 @@ pub mod situation;
 pub mod theorems;
 pub mod ways;
 pub mod why;
+
+pub use promises::scope::without_forwarding;
+pub use why::words::brief_ending;

@@ -37,6 +37,7 @@ impl Situation {
             | Input::Operator(_)
             | Input::Verify { .. }
             | Input::Mark
+            | Input::Stop
             | Input::Import { .. } => {
                 return None;
             }

@@ -20,7 +20,7 @@ use super::search::{Searches, queries};
 use crate::check::Status;
 use crate::guarantees::proved::theorems_for;
 use crate::ideal_store::{Bounds, Rule};
-use crate::scenario::internal::{Down, is_calm};
+use crate::scenario::{Down, is_calm};
 use crate::scenario::{FaultCounts, Faults, MAX_STEPS, Property, Scenario, Versioning};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -235,7 +235,7 @@ impl Gatherer<'_, '_> {
             }
             if bounds.failures.is_none() {
                 let budgets = faults.left(FaultCounts::default()).total();
-                let has_down = !Down::of(faults).is_none();
+                let has_down = !faults.down.is_none();
                 let most = budgets.min(faults.total.unwrap_or(u8::MAX));
                 bounds.failures = Some(usize::from(most) + usize::from(has_down));
             } else {
@@ -269,8 +269,10 @@ impl Gatherer<'_, '_> {
     fn check_one_key(&mut self) -> Result<Status, ApplicationError> {
         let mut scenarios = vec![self.setting.with_scripts(ONE_PUT)?];
         if usize::from(self.setting.scenario.cluster.n) <= MAX_OWNERS_FOR_TWO_PUTS {
-            let faults = Faults::default();
-            scenarios.push(Scenario { faults, ..self.setting.with_scripts(TWO_PUTS)? });
+            // Two puts are checked without faults, but then in every run.
+            let (faults, search, spelling) = Default::default();
+            let two_puts = self.setting.with_scripts(TWO_PUTS)?;
+            scenarios.push(Scenario { faults, search, spelling, ..two_puts });
         }
         let users_limit = self.searches.deadline.limits.states.unwrap_or(u64::MAX);
         let states = Some(users_limit.min(MAX_STATES_ON_ONE_KEY));

@@ -41,6 +41,7 @@
 
 mod endings;
 mod gather;
+mod ideal;
 mod logs;
 mod points;
 mod program;
@@ -186,29 +187,6 @@ impl<'a, T: Debug + PartialEq> Application<'a, T> {
     pub fn run(self) -> Result<Report, ApplicationError> {
         self.plan.refuse_unsupported()?;
         verdicts::check(self.plan, &self.closures)
-    }
-}
-
-/// Not part of the API.
-#[doc(hidden)]
-pub mod internal {
-    use crate::application::endings::{FEW_REPLIES, Scope, possible};
-    use crate::application::points::Points;
-    use crate::application::{Application, ApplicationError};
-    use crate::ideal_store::{Bounds, Rule};
-    use std::collections::BTreeSet;
-    use std::fmt::Debug;
-
-    /// Returns the indexes of the conditions that some run of the ideal store violates (`always`)
-    /// or satisfies (`sometimes`). This runs no protocol code.
-    pub fn met_on_ideal_store<T: Debug + PartialEq>(
-        application: &Application<'_, T>,
-    ) -> Result<BTreeSet<usize>, ApplicationError> {
-        let Application { closures, plan } = application;
-        let mut points = Points::new(closures, &plan.setting.stages, true)?;
-        let bounds = Bounds { requests: usize::MAX, failures: None, has_instant_gets: false };
-        let scope = Scope { rule: Rule::Exact, bounds, replies: FEW_REPLIES };
-        possible(&mut points, scope, &(0..plan.conditions.len()).collect(), &mut |_| None)
     }
 }
 

@@ -5,12 +5,12 @@
 use super::logs::{Answer, Logs, Place};
 use super::program::{Replies, Request};
 use super::{ApplicationError, Failed};
-use crate::scenario::internal::{UNTITLED, has_questions};
+use crate::scenario::UNTITLED;
 use crate::scenario::{ClientOutcome, MAX_KEY_CHARS, Scenario};
 use crate::trace::{Event, Trace};
 use dynamo_properties::bounded_history::MAX_PUTS;
-use dynamo_protocol::internal::PutResult;
 use dynamo_protocol::message;
+use dynamo_protocol::message::PutResult;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A trace shows this many characters of a value.
@@ -107,7 +107,7 @@ fn steps_of(logs: &Logs) -> Vec<Vec<String>> {
 
 fn parse(setting: &str, scripts: &str) -> Result<Scenario, ApplicationError> {
     let mut scenario = Scenario::parse(&format!("{setting}\n{scripts}"), "the application")?;
-    if has_questions(&scenario) || !scenario.outcomes().is_empty() || !scenario.past.is_empty() {
+    if scenario.has_questions() || !scenario.outcomes.is_empty() || !scenario.past.is_empty() {
         let why = "the closures of an application are its clients and questions: remove the others";
         return Err(ApplicationError::Unsupported(why.into()));
     }

@@ -12,9 +12,8 @@ use super::requests::lines_of_run;
 use super::scripts::{Setting, labels, line, replies_in};
 use crate::check::conclusions::combined::ShownRun;
 use crate::check::planning::lemmas::ruling_out;
-use crate::check::{Check, Deadline, Report, Status};
+use crate::check::{Check, Deadline, Finding, Report, Status};
 use crate::cluster_model::Action;
-use crate::cluster_model::internal::of_application;
 use crate::scenario::{ClientOutcome, Property, Scenario};
 use crate::search::{Exploration, Limits, Progress, Stopped};
 use crate::trace::Trace;
@@ -51,8 +50,8 @@ pub(super) struct Query {
 pub(super) struct Evidence {
     /// A real run that meets the goal, with its requests and answers.
     pub(super) run: Option<(Trace, Logs)>,
-    /// The reports of the checks that have shown some endings of this goal to be impossible.
-    pub(super) bases: Vec<Report>,
+    /// The findings of the checks that have shown some endings of this goal to be impossible.
+    pub(super) bases: Vec<Finding>,
     pub(super) cleared: usize,
 }
 
@@ -129,9 +128,9 @@ impl Searches<'_> {
         if let (Some(lemma), false) = (query.lemma, query.open.is_empty()) {
             let scenario = Scenario { expect: vec![(lemma, None)], ..query.scenario.clone() };
             let Some(report) = self.check(&scenario, states)? else { return Ok(()) };
-            match report.finding(lemma.name()).map(|finding| finding.status) {
-                Some(Status::Holds) => self.clear(&std::mem::take(&mut query.open), &report),
-                Some(Status::Refuted) => query.lemma = None,
+            match report.property(lemma).map(|finding| (finding.status, finding)) {
+                Some((Status::Holds, base)) => self.clear(&std::mem::take(&mut query.open), base),
+                Some((Status::Refuted, _)) => query.lemma = None,
                 // The lemma is undecided, and this is not the last round. Divide this round's state
                 // limit among the endings, so that together they cost no more than the lemma did.
                 _ if states != self.deadline.limits.states => {
@@ -151,12 +150,12 @@ impl Searches<'_> {
             };
             // A check stops at the first run that it finds, before it has searched all its other
             // lines. In that case, those lines go back to `waiting` below.
-            let has_run = report.outcomes().iter().any(|line| line.finding.trace.is_some());
+            let has_run = report.outcomes().iter().any(|line| line.trace.is_some());
             let mut left = Vec::new();
             for (candidate, line) in asked.into_iter().zip(report.outcomes()) {
-                match (&line.finding.trace, line.finding.status) {
+                match (&line.trace, line.status) {
                     (Some(run), _) => self.add_run(&candidate.goals, run, &candidate.logs),
-                    (_, Status::Unreachable) => self.clear(&[candidate], &line.search.report),
+                    (_, Status::Unreachable) => self.clear(&[candidate], line),
                     _ => left.push(candidate),
                 }
             }
@@ -221,7 +220,7 @@ impl Searches<'_> {
         candidate.goals.iter().any(|goal| self.evidence.get(goal).is_none_or(|it| it.run.is_none()))
     }
 
-    fn clear(&mut self, candidates: &[Candidate], base: &Report) {
+    fn clear(&mut self, candidates: &[Candidate], base: &Finding) {
         let goals = Vec::from_iter(candidates.iter().flat_map(|candidate| &candidate.goals));
         for goal in BTreeSet::from_iter(&goals) {
             let evidence = self.evidence.entry(**goal).or_default();
@@ -256,6 +255,6 @@ pub(super) fn confirm(
         return Err(ApplicationError::NotDeterministic(why));
     }
     let requests = lines_of_run(&run, &replies);
-    let trace = of_application(run, labels(&logs), judged.words.clone());
+    let trace = run.of_application(labels(&logs), judged.words.clone());
     Ok(ShownRun { trace, requests, results: judged.words })
 }

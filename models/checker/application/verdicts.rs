@@ -16,11 +16,10 @@ use super::{ApplicationError, NO_PANIC, Plan};
 use crate::check::conclusions::combined::{Condition, Open};
 use crate::check::{CheckError, Deadline, Report};
 use crate::cluster_model::ClusterModel;
-use crate::cluster_model::internal::refuting;
 use crate::cluster_model::numbers::counted;
 use crate::ideal_store::Bounds;
-use crate::scenario::internal::{Down, is_calm};
-use crate::scenario::{Fault, FaultCounts, FaultMode, Scenario, Versioning};
+use crate::scenario::{Down, is_calm};
+use crate::scenario::{Fault, FaultCounts, Scenario, Versioning};
 use crate::search::{Exploration, Stopped};
 use crate::trace::Trace;
 use std::collections::{BTreeMap, BTreeSet};
@@ -112,7 +111,7 @@ impl Verdicts<'_> {
         if let Some(run) = run {
             let mut shown = confirm(program, Some(goal), run)?;
             if !is_wanted {
-                shown.trace = refuting(shown.trace, name, false);
+                shown.trace = shown.trace.refuting(name, false);
             }
             return Ok(Condition { run: Some(shown), ..condition });
         }
@@ -180,11 +179,11 @@ impl Verdicts<'_> {
     /// failed request for each fault of the scenario count.
     fn ending_with_late_put<'e>(&self, endings: &'e BTreeSet<Logs>) -> Option<&'e Logs> {
         let faults = &self.setting.scenario.faults;
-        if faults.has(FaultMode::LatePuts) {
+        if faults.late_puts {
             return None;
         }
         let budgets = faults.left(FaultCounts::default()).total();
-        let most = usize::from(budgets) + usize::from(!Down::of(faults).is_none());
+        let most = usize::from(budgets) + usize::from(!faults.down.is_none());
         let late =
             endings.iter().filter(|logs| logs.failures() <= most && logs.may_need_late_put());
         late.min_by_key(|logs| logs.failures()).filter(|_| self.gathered.basis == Basis::IdealStore)
@@ -198,7 +197,7 @@ impl Verdicts<'_> {
         let (all, listing) = (successes.len(), &self.gathered.listing);
         let is_listed = !listing.is_cut && listing.stopped.is_none();
         let are_too_long = all > 0 && !successes.iter().any(Logs::fits_a_scenario);
-        let has_down = !Down::of(&self.setting.scenario.faults).is_none();
+        let has_down = !self.setting.scenario.faults.down.is_none();
         let meeting = BTreeMap::from([(SUCCESS, successes)]);
         searches.look_briefly(&mut queries(self.setting, &meeting, searches.deadline)?)?;
         let evidence = searches.evidence.remove(&SUCCESS).unwrap_or_default();

@@ -5,9 +5,9 @@
 //! scenario leaves out. But a gap depends only on the scenario's faults, while an assumption
 //! matters for only some properties and some lines of `[outcomes]`.
 
-use super::Report;
-use crate::scenario::internal::{Down, names_request, sought_line};
-use crate::scenario::{Ending, Fault, FaultMode, Kind, Property, Scenario, SetupStep};
+use super::Finding;
+use crate::scenario::{Down, names_request, sought_line};
+use crate::scenario::{Ending, Fault, Kind, Property, Scenario, SetupStep};
 
 /// Something that can happen in a real cluster, but that a verdict assumes not to happen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,15 +37,15 @@ const NO_LATE_PUT: Assumption = Assumption {
     setting: Some("late-puts = \"on\" in [faults]"),
 };
 
-impl Report {
-    /// Returns the assumptions on which the verdict "holds" for `property` rests.
-    pub(super) fn assumptions_of(&self, property: Property) -> Vec<Assumption> {
-        let scenario = self.model.scenario();
+impl Finding {
+    /// Returns the assumptions on which this verdict rests if it has found no run, such as that
+    /// clocks agree.
+    pub fn assumptions(&self) -> Vec<Assumption> {
+        let scenario = self.space.scenario();
+        let mut assumptions = Vec::new();
         // After the verdicts, a short extra search may have tried clocks that disagree. If the
         // property holds there too, it does not depend on equal clocks.
-        let holds_with_skew = self.follow_ups.with_skew.get(&property) == Some(&true);
-        let mut assumptions = Vec::new();
-        if assumes_equal_clocks(scenario) && !holds_with_skew {
+        if assumes_equal_clocks(scenario) && self.variations.holds_with_skew != Some(true) {
             assumptions.push(EQUAL_CLOCKS);
         }
         if assumes_no_late_put(scenario) {
@@ -53,27 +53,15 @@ impl Report {
         }
         assumptions
     }
+}
 
-    /// Returns the assumptions on which at least one "holds" verdict of this report rests.
-    pub(super) fn assumptions(&self) -> Vec<Assumption> {
-        let scenario = self.model.scenario();
-        let some_user_goal_holds = self.user_goals.holding().next().is_some();
-        let mut needed = Vec::new();
-        for (report, property) in self.holding() {
-            needed.extend(report.assumptions_of(property));
-        }
-        // A property that a user has written in Rust is never checked again with skewed clocks, so
-        // it rests on every assumption of the scenario.
-        if some_user_goal_holds && assumes_equal_clocks(scenario) {
-            needed.push(EQUAL_CLOCKS);
-        }
-        if some_user_goal_holds && assumes_no_late_put(scenario) {
-            needed.push(NO_LATE_PUT);
-        }
-        // List each assumption at most once, and in a fixed order.
-        let all = [EQUAL_CLOCKS, NO_LATE_PUT];
-        all.into_iter().filter(|assumption| needed.contains(assumption)).collect()
-    }
+/// Returns the assumptions on which at least one verdict of `holding` rests, in a fixed order.
+pub(super) fn assumptions(holding: &[&Finding]) -> Vec<Assumption> {
+    let needed = Vec::from_iter(holding.iter().flat_map(|finding| finding.assumptions()));
+    [EQUAL_CLOCKS, NO_LATE_PUT]
+        .into_iter()
+        .filter(|assumption| needed.contains(assumption))
+        .collect()
 }
 
 /// Whether the verdicts on `scenario` assume that clocks agree. They do if timestamps from two
@@ -92,12 +80,12 @@ pub(super) fn assumes_equal_clocks(scenario: &Scenario) -> bool {
 /// They do if the scenario has no such late puts, although a fault can make a put fail and the late
 /// arrival of some put could change a verdict.
 pub(super) fn assumes_no_late_put(scenario: &Scenario) -> bool {
-    if scenario.faults.has(FaultMode::LatePuts) {
+    if scenario.faults.late_puts {
         return false;
     }
     let none_spent = Default::default();
     let mut allowed_faults = scenario.faults.left(none_spent).iter();
-    let has_down_node = !Down::of(&scenario.faults).is_none();
+    let has_down_node = !scenario.faults.down.is_none();
     // A duplicated message and a repeated put lose nothing, so they cannot make a put fail.
     let put_can_fail = has_down_node
         || allowed_faults.any(|(fault, _)| !matches!(fault, Fault::Duplicate | Fault::RepeatedPut));

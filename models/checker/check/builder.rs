@@ -12,13 +12,10 @@ use super::searching::early::Early;
 use super::searching::follow_ups::FollowUp;
 use super::searching::reach::each_example;
 use super::searching::rounds::Callbacks;
-use super::{
-    CheckError, Deadline, Encoding, Engine, Finding, Options, OutcomeList, OutcomeVerdict, Report,
-    Status, key,
-};
-use crate::cluster_model::internal::sample_outcomes;
+use super::{CheckError, Deadline, Encoding, Engine, Finding, OutcomeList, Report, Status, key};
+use crate::cluster_model::sample_outcomes;
 use crate::cluster_model::{Action, ClusterModel, Disk, Variant};
-use crate::scenario::internal::refit;
+use crate::scenario::refit;
 use crate::scenario::{Property, Scenario, Sought, Switch};
 use crate::search::{Exploration, Limits, Marks, Progress, Spill, Team};
 #[cfg(feature = "stateright")]
@@ -26,7 +23,7 @@ use dynamo_actor::{properties::UserProperty, search as actor_search, snapshot::S
 use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::node::Node;
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// Restricts a check to some of the scenario's properties and outcomes. A front end uses this when
 /// it wants only one counterexample or example to show.
@@ -47,13 +44,19 @@ pub(crate) struct Focus {
 /// has no limits. For each property it uses the cheapest search that gives a verdict. The other
 /// methods change these defaults.
 ///
-/// A scenario may have a [bound on delays](Scenario::delays), which limits how often a message is
+/// A scenario may have a [bound on delays](Scenario::set_delays), which limits how often a message is
 /// late. On the cluster model (the default encoding), such a scenario is always searched by our
 /// breadth-first engine, in memory.
 #[must_use]
 pub struct Check<'a> {
     pub(super) scenario: &'a Scenario,
-    pub(super) options: Options,
+    /// Whether the check uses symmetry between clients, removes messages that can no longer have an
+    /// effect, and replaces a large model by a smaller over-approximation.
+    reductions: Switch,
+    /// The limits of the check. `linearizable` and each outcome have their own count of states.
+    pub(super) limits: Limits,
+    /// The folder for checkpoints. Without one, no checkpoint is written.
+    checkpoints: Option<PathBuf>,
     /// Whether the check ends after a fixed effort (`--quick`).
     pub(super) is_quick: bool,
     /// The properties and outcomes to check. `None` means all that the scenario lists.
@@ -104,7 +107,9 @@ impl<'a> Check<'a> {
     pub fn new(scenario: &'a Scenario) -> Check<'a> {
         Check {
             scenario,
-            options: Options::default(),
+            reductions: Switch::On,
+            limits: Limits::default(),
+            checkpoints: None,
             encoding: Encoding::default(),
             is_quick: false,
             focus: None,
@@ -140,12 +145,12 @@ impl<'a> Check<'a> {
     /// Limits states, time and memory. A property that is undecided when a limit is hit is
     /// inconclusive.
     pub fn limits(mut self, limits: Limits) -> Self {
-        self.options.limits = limits;
+        self.limits = limits;
         self
     }
 
     /// Ends the check after a fixed effort, which is the same on every machine. An undecided
-    /// property is then inconclusive, and [`Report::cleared`] says how far it was searched without
+    /// property is then inconclusive, and [`Finding::cleared`] says how far it was searched without
     /// finding a violation.
     pub fn quick(self) -> Self {
         Check { is_quick: true, ..self }
@@ -154,21 +159,15 @@ impl<'a> Check<'a> {
     /// Turns the state-space reductions on or off. With [`Switch::Off`] the search explores every
     /// possible sequence of steps, which takes many more states.
     pub fn reductions(mut self, reductions: Switch) -> Self {
-        self.options.reductions = reductions;
+        self.reductions = reductions;
         self
     }
 
     /// Writes checkpoints of an in-memory search to `folder`, and resumes from a checkpoint found
     /// there.
     pub fn checkpoints(mut self, folder: &Path) -> Self {
-        self.options.checkpoints = Some(folder.into());
+        self.checkpoints = Some(folder.into());
         self
-    }
-
-    /// Sets the limits, the reductions and the checkpoint folder in one call.
-    #[doc(hidden)]
-    pub fn options(self, options: &Options) -> Self {
-        Check { options: options.clone(), ..self }
     }
 
     /// Checks a variant of the protocol: every node calls `handle` in place of [`Node::handle`].
@@ -271,8 +270,8 @@ impl<'a> Check<'a> {
     /// on an I/O error; a refuted property is not an error.
     pub fn run(mut self) -> Result<Report, CheckError> {
         self.refuse_conflicts()?;
-        let deadline = Deadline::start(self.options.limits);
-        let checkpoints = self.options.checkpoints.take();
+        let deadline = Deadline::start(self.limits);
+        let checkpoints = self.checkpoints.take();
         let engine = self.chosen_engine();
         let scenario = &self.fitted();
         let is_cluster_model = self.encoding == Encoding::Cluster;
@@ -314,13 +313,7 @@ impl<'a> Check<'a> {
         // trace against them.
         query.judge_other_runs();
 
-        let mut outcomes = Vec::new();
-        for (index, (models, claim)) in outcome_models.iter().zip(scenario.outcomes()).enumerate() {
-            let (finding, search) = query.outcome(models, Sought::Line(index))?;
-            outcomes.push(OutcomeVerdict { claim, finding, search });
-        }
-        let mut report =
-            Report { outcomes, user_goals: query.user_results(), ..query.report(&property_models) };
+        let mut report = query.report(&property_models, &outcome_models)?;
         if !self.is_part {
             // Short extra searches add remarks to the verdicts, such as that one is vacuous.
             let varies_scenario = !self.keeps_placement;
@@ -333,8 +326,8 @@ impl<'a> Check<'a> {
     /// Lists all outcomes, in place of a check. An outcome is one combination of answers that the
     /// clients can get. The list always comes from our breadth-first engine, in memory.
     pub fn outcomes(mut self) -> Result<OutcomeList, CheckError> {
-        let deadline = Deadline::start(self.options.limits);
-        let reductions = self.options.reductions;
+        let deadline = Deadline::start(self.limits);
+        let reductions = self.reductions;
         // Builds the models that seek an outcome which the scenario's `[outcomes]` does not list.
         let models_seeking_unlisted = |scenario: &_| {
             PlacedModels::of(scenario, &self.variant, reductions)?.seeking(Sought::Unlisted)
@@ -363,15 +356,15 @@ impl<'a> Check<'a> {
                 engine: None,
                 observe: &mut |query, event| self.early.observe(query, event),
             })?;
-            let (finding, mut search) = query.outcome(&placed, Sought::Unlisted)?;
-            let Some(trace) = finding.trace else {
+            let mut report = query.report(&placed, &[])?;
+            let Some(trace) = &report.findings[0].trace else {
                 // The list may still lack an outcome if the search hit a limit, or if it skipped
                 // some placements of the keys on the ring.
-                let is_complete = finding.status == Status::Unreachable && placed.missed == 0;
+                let is_complete =
+                    report.findings[0].status == Status::Unreachable && placed.missed == 0;
                 let progress = &mut self.progress;
-                FollowUp { query: &query, varies_scenario: false, progress }
-                    .complete(&mut search.report);
-                return Ok(OutcomeList { outcomes, is_complete, search });
+                FollowUp { query: &query, varies_scenario: false, progress }.complete(&mut report);
+                return Ok(OutcomeList { outcomes, is_complete, report });
             };
             let is_new = outcomes.insert(trace.outcome());
             assert!(is_new, "it is unlisted");
@@ -410,11 +403,11 @@ impl<'a> Check<'a> {
         let placed = if continues_trace {
             PlacedModels { models: vec![ClusterModel::new(scenario)?], missed: 0 }
         } else {
-            PlacedModels::of(scenario, &self.variant, self.options.reductions)?
+            PlacedModels::of(scenario, &self.variant, self.reductions)?
         };
         let mut outcome_models: Vec<PlacedModels> = Vec::new();
         if focus.has_outcomes {
-            for index in 0..scenario.outcomes().len() {
+            for index in 0..scenario.outcomes.len() {
                 outcome_models.push(placed.seeking(Sought::Line(index))?);
             }
         }
@@ -457,7 +450,7 @@ impl<'a> Check<'a> {
         let engine = self.chosen_engine();
         // On the cluster model, a scenario that bounds the number of late messages is always
         // searched by our breadth-first engine, which can check every property.
-        let is_bounded = scenario.delays().is_some();
+        let is_bounded = scenario.search.delays.is_some();
         let mut properties = Vec::from_iter(scenario.expect.iter().map(|(property, _)| *property));
         properties.retain(|property| is_bounded || engine.can_judge(self.encoding, *property));
         Focus { properties, has_outcomes: true, ..Focus::default() }
@@ -481,7 +474,7 @@ impl<'a> Check<'a> {
     /// Returns a query with the options of this check, and with nothing to search for yet.
     pub(super) fn query<'s>(&self, scenario: &'s Scenario, deadline: Deadline) -> Query<'s> {
         Query {
-            takes_shortcuts: self.options.reductions.is_on(),
+            takes_shortcuts: self.reductions.is_on(),
             is_quick: self.is_quick,
             is_test: self.is_test,
             is_brief: self.brief_states.is_some(),
@@ -499,7 +492,7 @@ impl<'a> Check<'a> {
     fn refuse_conflicts(&self) -> Result<(), CheckError> {
         let engine = self.chosen_engine();
         let is_cluster = self.encoding == Encoding::Cluster;
-        let is_saved = self.options.checkpoints.is_some() || self.disk.is_some();
+        let is_saved = self.checkpoints.is_some() || self.disk.is_some();
         if is_saved && (engine != Engine::Dynamo || !is_cluster) {
             return Err(CheckError::Unsupported(
                 "only our breadth-first engine on the cluster model can save a search",
@@ -524,7 +517,7 @@ impl<'a> Check<'a> {
             return Err(CheckError::Unsupported(reason));
         }
         let measures_memory = matches!(engine, Engine::Dynamo | Engine::DynamoDfs);
-        if self.options.limits.memory_bytes.is_some() && !measures_memory {
+        if self.limits.memory_bytes.is_some() && !measures_memory {
             return Err(CheckError::Memory);
         }
         Ok(())
@@ -547,4 +540,41 @@ fn search_with(
     }
     assert_eq!(engine, Engine::DynamoDfs);
     model.search_depth_first(properties, limits, progress)
+}
+
+impl<'a> Check<'a> {
+    /// Makes the check also find an example run for each protocol mechanism, such as read repair, that
+    /// the scenario lists in `reaches`.
+    pub fn with_examples(mut self) -> Self {
+        self.examples = each_example(self.scenario);
+        self
+    }
+
+    /// Sets whether the check afterwards tests its verdicts in variants of the scenario: with other
+    /// owners of the key, with skewed clocks, and with late puts. A caller that checks many scenarios
+    /// turns that off, to save time.
+    pub fn with_other_owners(mut self, is_on: bool) -> Self {
+        self.keeps_placement = !is_on;
+        self
+    }
+
+    /// Makes the check call `on_status` often, also during a search. The argument of `on_status` is a
+    /// function that computes what is known so far about each property and outcome. So that computation
+    /// costs nothing unless the caller wants to print the status.
+    pub fn with_status(
+        mut self,
+        mut on_status: impl FnMut(&dyn Fn() -> Vec<super::Known>) + 'a,
+    ) -> Check<'a> {
+        self.early.status = Some(Box::new(move |query| on_status(&|| query.known())));
+        self
+    }
+
+    /// Makes the check a test of the protocol code. The check then searches more states of the full model
+    /// before it turns to an abstraction, because an abstraction does not execute the code of repair.
+    /// The check also skips the variants of the scenario, such as other owners of the key.
+    pub fn testing_the_protocol(mut self) -> Self {
+        self.is_test = true;
+        let tries_other_owners = false;
+        self.with_other_owners(tries_other_owners)
+    }
 }

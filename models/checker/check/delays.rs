@@ -5,7 +5,7 @@
 //! `docs/search.md` lists all kinds of delay.
 
 use super::searching::small_change::Omitted;
-use super::{Method, Report, Verdict};
+use super::{Finding, Report, Status};
 use crate::cluster_model::numbers::counted;
 use crate::scenario::Property;
 use std::fmt;
@@ -75,43 +75,20 @@ impl Runs {
 impl Report {
     /// Whether the scenario has a bound on delays, and `can-converge` is the only undecided
     /// property. The replicas may then need more delays to agree than the bound allows.
-    pub(super) fn is_stuck_within_bound(&self) -> bool {
-        let has_delay_bound = self.model.scenario().delays().is_some();
-        let undecided: Vec<Property> = self
-            .judgements
-            .iter()
-            .filter(|judgement| judgement.verdict == Verdict::Inconclusive)
-            .map(|judgement| judgement.property)
-            .collect();
-        has_delay_bound && undecided == [Property::CanConverge]
+    pub fn is_stuck_within_bound(&self) -> bool {
+        let has_delay_bound = self.model.scenario().search.delays.is_some();
+        let undecided =
+            self.properties().iter().filter(|finding| finding.status == Status::Inconclusive);
+        has_delay_bound && undecided.map(Finding::property).eq([Some(Property::CanConverge)])
     }
+}
 
-    /// Returns how far `property` was searched in each placement (each assignment of the keys to
-    /// nodes), in the order of the search. The list is empty if the property is refuted, or holds
-    /// without a bound on delays.
-    pub fn cleared(&self, property: Property) -> Vec<Cleared> {
-        let is_inconclusive = self.judgements.iter().any(|judgement| {
-            judgement.property == property && judgement.verdict == Verdict::Inconclusive
-        });
-        let holds_within_bound = self.method(property) == Some(Method::Bounded);
-        let mut placements = Vec::new();
-        if is_inconclusive || holds_within_bound {
-            for (searched_property, placement) in &self.details.cleared {
-                if *searched_property == property {
-                    placements.push(placement.clone());
-                }
-            }
-        }
-        placements
-    }
-
-    /// Returns a bound on delays within which `property` has no violation. The bound is that of the
-    /// first placement (assignment of the keys to nodes) that was not searched completely.
-    /// [`Report::cleared`] has the bounds of all placements.
-    pub fn delays(&self, property: Property) -> Option<u8> {
-        let placements = self.cleared(property);
-        let first_incomplete = placements.iter().find(|placement| placement.runs != Runs::All)?;
-        first_incomplete.runs.delays()
+impl Finding {
+    /// Returns a bound on delays within which no run meets the goal. The bound is that of the first
+    /// placement (assignment of the keys to nodes) that was not searched completely.
+    /// [`Finding::cleared`] has the bounds of all placements.
+    pub fn delays(&self) -> Option<u8> {
+        self.cleared.iter().find(|placement| placement.runs != Runs::All)?.runs.delays()
     }
 }
 
@@ -123,7 +100,6 @@ impl fmt::Display for Cleared {
 }
 
 /// Describes a bound on delays, as in `with up to 2 delays`.
-#[doc(hidden)]
 pub fn with_delays(delays: u8) -> String {
     format!("with up to {}", counted(delays.into(), "delay"))
 }

@@ -48,7 +48,6 @@ impl Engine {
     /// Whether this engine can check `property` on the given model (`encoding`). Always true for
     /// the actor model, because our own engine then checks every property that Stateright cannot
     /// check.
-    #[doc(hidden)]
     pub fn can_judge(self, encoding: Encoding, property: Property) -> bool {
         if encoding != Encoding::Cluster {
             return true;

@@ -12,7 +12,6 @@ use super::planning::budgets::THOROUGH_STATES;
 use super::planning::goal::marks;
 use super::{Check, CheckError, Deadline, Encoding, Outcome, Report, Status};
 use crate::cluster_model::ModelError;
-use crate::cluster_model::internal::actions_after_setup;
 use crate::scenario::{Expectation, Fault, Mechanism, Property, Scenario};
 use crate::search::{Limits, Marks, Progress};
 use crate::trace::{Trace, model_for};
@@ -112,14 +111,16 @@ impl<'a> Finder<'a> {
     /// Searches for a counterexample, or else for a run with one of the scenario's outcomes.
     pub fn any(&mut self, scenario: &Scenario) -> Result<Found, ModelError> {
         let counterexample = self.counterexample(scenario, None)?;
-        if matches!(counterexample, Found::Trace(_)) || scenario.outcomes().is_empty() {
+        if matches!(counterexample, Found::Trace(_)) || scenario.outcomes.is_empty() {
             return Ok(counterexample);
         }
         let run_with_outcome = self.outcome(scenario)?;
         let properties_hold = matches!(counterexample, Found::Holds);
-        let has_unexpected_run = self.reports.iter().flat_map(Report::outcomes).any(|verdict| {
-            verdict.outcome() == Outcome::Different && verdict.finding.trace.is_some()
-        });
+        let has_unexpected_run = self
+            .reports
+            .iter()
+            .flat_map(Report::outcomes)
+            .any(|verdict| verdict.outcome() == Outcome::Different && verdict.trace.is_some());
         if properties_hold || has_unexpected_run {
             Ok(run_with_outcome)
         } else {
@@ -248,17 +249,16 @@ fn scenario_with_property(scenario: &Scenario, property: Option<Property>) -> Sc
 /// Picks the run of `report` that a front end shows. Counterexamples of built-in properties come
 /// first, then runs with outcomes, and then the other runs, such as examples of mechanisms.
 fn first_run_of(report: &Report) -> Result<Found, ModelError> {
-    let mut findings =
-        Vec::from_iter(report.judgements.iter().map(|judgement| report.finding_of(judgement)));
+    let mut findings = Vec::from_iter(report.properties());
     // If the check continues a saved run, prefer the violation that needs the fewest steps.
-    if report.details.has_past {
+    if report.space.has_past {
         findings.sort_by_key(|finding| finding.trace.as_ref().map(|run| run.steps.len()));
     }
     // Prefer the outcomes that the scenario claims never to happen: `false` sorts before `true`.
-    let mut outcomes = Vec::from_iter(&report.outcomes);
-    outcomes.sort_by_key(|outcome| outcome.claim.is_possible);
-    findings.extend(outcomes.iter().map(|outcome| outcome.finding.clone()));
-    findings.extend(report.user_goals.results.iter().map(|result| result.finding.clone()));
+    let mut outcomes = Vec::from_iter(report.outcomes());
+    outcomes.sort_by_key(|outcome| outcome.expected != Some(Status::Unreachable));
+    findings.extend(outcomes);
+    findings.extend(report.findings.iter().filter(|finding| !finding.goal.has_flag()));
 
     let Some(run) = findings.iter().find_map(|finding| finding.trace.as_ref()) else {
         let is_undecided = findings.iter().any(|finding| finding.status == Status::Inconclusive);
@@ -270,7 +270,7 @@ fn first_run_of(report: &Report) -> Result<Found, ModelError> {
 /// Replays `run` in a model without symmetry reduction, because that is how a trace file or a link
 /// will replay the run.
 fn replay_without_symmetry(run: &Trace) -> Result<Trace, ModelError> {
-    let actions = actions_after_setup(run);
+    let actions = run.actions_after_setup();
     let model = model_for(run.model.scenario(), run.property)?;
     let mut replayed = Trace::new(&model, run.property, &actions);
     replayed.may_be_longer = run.may_be_longer;

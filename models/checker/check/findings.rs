@@ -1,33 +1,42 @@
-//! Looks up the results in a [`Report`] by name. This works for built-in and user-defined
-//! properties, and each result includes its trace.
-//!
-//! The file also has `Report::assert_holds` for tests, and the text with which a report is printed.
+//! [`Finding`], the result for one goal. Built-in properties, outcomes, a user's properties and the
+//! conditions of an application all give this one type.
 
-use super::conclusions::conclusion::placements;
-use super::{Cleared, Judgement, Method, Outcome, Report, Verdict};
+use super::conclusions::combined::Condition;
+use super::planning::goal::Goal;
+use super::searching::follow_ups::Variations;
+use super::space::SearchSpace;
+use super::{Cleared, Method, Outcome};
+use crate::cluster_model::Action;
 use crate::cluster_model::numbers::counted;
+use crate::scenario::{Expectation, OutcomeClaim, Property, Scenario, Sought};
 use crate::trace::Trace;
 use std::fmt;
+use std::sync::Arc;
 
 /// The result for one property, or for one goal: a condition that some run should reach.
 #[derive(Clone)]
-#[non_exhaustive]
 pub struct Finding {
     /// The name of the property or goal, such as `no-lost-write`.
-    pub name: &'static str,
+    pub name: String,
     /// The verdict.
     pub status: Status,
     /// The counterexample of a refuted property, or the run that reaches a goal.
     pub trace: Option<Trace>,
-    pub(super) cleared: Vec<Cleared>,
-}
-
-impl Finding {
-    /// Returns how far each placement (each assignment of the keys to nodes) was searched. The list
-    /// is empty unless the verdict is inconclusive, or applies only within a bound on delays.
-    pub fn cleared(&self) -> &[Cleared] {
-        &self.cleared
-    }
+    pub(crate) goal: Goal,
+    pub(crate) space: Arc<SearchSpace>,
+    pub(crate) expected: Option<Status>,
+    pub(crate) method: Option<Method>,
+    pub(crate) cleared: Vec<Cleared>,
+    /// The bound on delays up to which no run meets the goal in any placement of the keys, even if
+    /// nodes miss heartbeats.
+    pub(crate) heartbeats: Option<u8>,
+    /// Whether no run meets the goal even if nodes miss heartbeats, with any number of delays.
+    pub(crate) covers_heartbeats: bool,
+    pub(crate) lemma: Option<Property>,
+    /// The verdicts in variants of the scenario, such as with other owners of the key.
+    pub(crate) variations: Variations,
+    /// Set if the goal is a condition on a user's own client code (an `Application`).
+    pub(crate) condition: Option<Arc<Condition>>,
 }
 
 /// The verdict on a property, or on a goal: a condition that some run should reach.
@@ -48,75 +57,96 @@ pub enum Status {
     Inconclusive,
 }
 
-impl Report {
-    /// Returns the results for the scenario's properties, then those for your own properties and
-    /// goals, and then those for the scenario's outcomes.
-    pub fn findings(&self) -> impl Iterator<Item = Finding> {
-        let built_in = self.judgements.iter().map(|judgement| self.finding_of(judgement));
-        built_in.chain(self.user_and_outcome_findings().cloned())
-    }
-
-    /// Returns all results except those for the built-in properties.
-    fn user_and_outcome_findings(&self) -> impl Iterator<Item = &Finding> {
-        self.user_findings().chain(self.outcomes.iter().map(|outcome| &outcome.finding))
-    }
-
-    /// Returns the results for the properties and goals that a user has written in Rust. These
-    /// include the conditions of an `Application`, which checks the user's own client code.
-    pub(super) fn user_findings(&self) -> impl Iterator<Item = &Finding> {
-        let of_application = self.combined.iter().flat_map(|combined| &combined.findings);
-        self.user_goals.of_user().map(|result| &result.finding).chain(of_application)
-    }
-
-    /// Returns the result for the property or goal of this name, such as `no-lost-write`. Returns
-    /// `None` if nothing of this name was checked.
-    pub fn finding(&self, name: &str) -> Option<Finding> {
-        let built_in = self.judgements.iter().find(|judgement| judgement.property.name() == name);
-        if let Some(judgement) = built_in {
-            return Some(self.finding_of(judgement));
+impl Finding {
+    /// Builds a finding that rests on no search, and that expects good news: a property holds, and
+    /// any other goal is reached.
+    pub(crate) fn new(
+        goal: Goal,
+        space: &Arc<SearchSpace>,
+        status: Status,
+        trace: Option<Trace>,
+    ) -> Finding {
+        Finding {
+            name: goal.name(space.scenario()).into(),
+            status,
+            trace,
+            goal,
+            space: Arc::clone(space),
+            expected: Some(if goal.wants_run() { Status::Reached } else { Status::Holds }),
+            method: None,
+            cleared: Vec::new(),
+            heartbeats: None,
+            covers_heartbeats: false,
+            lemma: None,
+            variations: Variations::default(),
+            condition: None,
         }
-        self.user_and_outcome_findings().find(|finding| finding.name == name).cloned()
     }
 
-    /// Asserts that every verdict is the expected one. Use this as the last line of a test.
-    ///
-    /// # Panics
-    /// Panics with the text of this report if a verdict is unexpected or inconclusive. Also panics
-    /// if a "holds" is empty (vacuously true), because nothing could have violated the property.
-    #[track_caller]
-    pub fn assert_holds(&self) {
-        let has_vacuous_verdict =
-            self.conclusions().iter().any(|conclusion| conclusion.empty.is_some());
-        assert!(self.outcome() == Outcome::AsExpected && !has_vacuous_verdict, "\n{self}");
+    /// The built-in property, if this finding is about one.
+    pub fn property(&self) -> Option<Property> {
+        if let Goal::Violation(property) = self.goal { Some(property) } else { None }
     }
 
-    /// Converts the verdict on a built-in property to a `Finding`. If the property is refuted, this
-    /// replays the actions of the counterexample to build its trace.
-    pub(super) fn finding_of(&self, judgement: &Judgement) -> Finding {
-        let property = judgement.property;
-        let (status, trace) = match &judgement.verdict {
-            Verdict::Holds => (Status::Holds, None),
-            Verdict::Inconclusive => (Status::Inconclusive, None),
-            Verdict::Refuted(actions) => {
-                let mut trace = Trace::new(&self.model_of(property), Some(property), actions);
-                // A narrowed search visits only some runs, so it can miss a shorter counterexample.
-                trace.may_be_longer = self.method(property) == Some(Method::Narrowed);
-                (Status::Refuted, Some(trace))
-            }
-        };
-        Finding { name: property.name(), status, trace, cleared: self.cleared(property) }
+    /// The line of `[outcomes]`, if this finding is about one.
+    pub fn line(&self) -> Option<&OutcomeClaim> {
+        let Goal::Outcome(Sought::Line(index)) = self.goal else { return None };
+        Some(&self.space.scenario().outcomes[index])
+    }
+
+    /// The scenario in which the goal was sought. For an outcome, it asks for that outcome only.
+    pub fn scenario(&self) -> &Scenario {
+        self.space.scenario()
+    }
+
+    /// The verdict in one word, as in JSON: `holds`, `refuted`, `possible`, `never` and so on.
+    pub fn word(&self) -> &'static str {
+        self.goal.word(self.status)
+    }
+
+    /// The verdict that is expected, or `None` if the scenario accepts both.
+    pub fn expected(&self) -> Option<Status> {
+        self.expected
+    }
+
+    /// Whether the verdict is the expected one.
+    pub fn outcome(&self) -> Outcome {
+        self.status.compared_with(self.expected)
+    }
+
+    /// The search that gave the verdict, or `None` if it is inconclusive.
+    pub fn method(&self) -> Option<Method> {
+        self.method
+    }
+
+    /// The actions of the trace that follow the scenario's setup.
+    pub fn actions(&self) -> Option<Vec<Action>> {
+        let trace = self.trace.as_ref()?;
+        let steps = trace.steps.iter().skip(trace.model.setup().len());
+        Some(steps.map(|step| step.action.clone()).collect())
+    }
+
+    /// Returns how far each placement (each assignment of the keys to nodes) was searched. The list
+    /// is empty unless the verdict is inconclusive, or applies only within a bound on delays.
+    pub fn cleared(&self) -> &[Cleared] {
+        &self.cleared
+    }
+
+    /// If an outcome never happens because some property holds, returns that property (the lemma).
+    pub fn lemma(&self) -> Option<Property> {
+        self.lemma
     }
 }
 
 impl Status {
     /// Whether the check has shown that no run violates the property, or that none reaches the
     /// goal.
-    pub(crate) fn has_no_run(self) -> bool {
+    pub fn has_no_run(self) -> bool {
         matches!(self, Status::Holds | Status::Unreachable)
     }
 
     /// Returns the word that a report prints for this verdict.
-    pub(super) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Status::Holds => "holds",
             Status::Refuted => "refuted",
@@ -126,13 +156,24 @@ impl Status {
         }
     }
 
-    /// Compares the verdict with what a user expects of their own properties and goals: that each
-    /// property holds, and that each goal is reached.
-    pub(super) fn outcome(self) -> Outcome {
-        match self {
-            Status::Holds | Status::Reached => Outcome::AsExpected,
-            Status::Inconclusive => Outcome::Inconclusive,
-            Status::Refuted | Status::Unreachable => Outcome::Different,
+    /// Compares this verdict with the `expected` one. An inconclusive verdict stays so, even if
+    /// none is expected.
+    pub fn compared_with(self, expected: Option<Status>) -> Outcome {
+        if self == Status::Inconclusive {
+            Outcome::Inconclusive
+        } else if expected.is_none_or(|expected| expected == self) {
+            Outcome::AsExpected
+        } else {
+            Outcome::Different
+        }
+    }
+}
+
+impl From<Expectation> for Status {
+    fn from(expectation: Expectation) -> Status {
+        match expectation {
+            Expectation::Holds => Status::Holds,
+            Expectation::Refuted => Status::Refuted,
         }
     }
 }
@@ -151,32 +192,5 @@ impl fmt::Display for Finding {
 impl fmt::Debug for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
-    }
-}
-
-/// Prints one line for each result, then the caveats, and then one line that says what was checked.
-impl fmt::Display for Report {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let conclusions = self.conclusions();
-        // A report on an `Application` (a user's own client code) also has details for each result.
-        let is_application = self.combined.is_some();
-        for conclusion in &conclusions {
-            writeln!(f, "{conclusion}")?;
-            if is_application {
-                for detail in conclusion.details() {
-                    writeln!(f, "  {detail}")?;
-                }
-            }
-        }
-        for placement_caveat in placements(&conclusions) {
-            writeln!(f, "{placement_caveat}")?;
-        }
-        for mechanism in self.unreached() {
-            writeln!(f, "{mechanism}: not reached")?;
-        }
-        for gap in self.not_covered() {
-            writeln!(f, "not covered: {gap}")?;
-        }
-        write!(f, "bounds: {}", self.bounds())
     }
 }

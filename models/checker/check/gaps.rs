@@ -3,12 +3,14 @@
 //! them.
 //!
 //! `Gap` lists the behaviours, and says when each matters and which setting adds it to a scenario.
-//! The methods of `Report` say which gaps limit its verdicts, and how far each gap was searched.
+//! The methods of `Report` and `Finding` say which gaps limit its verdicts, and how far each gap was searched.
 
-use super::{Report, with_delays};
+use super::assumptions::assumptions;
+use super::planning::goal::Goal;
+use super::{Finding, Report, with_delays};
 use crate::cluster_model::Class;
-use crate::scenario::internal::Down;
-use crate::scenario::{Fault, FaultCounts, FaultMode, Property, Scenario};
+use crate::scenario::{Fault, FaultCounts, Faults, Scenario};
+use std::collections::BTreeSet;
 
 /// One known difference between real nodes and the model. `src/tools/simulator/tests/conformance/` and
 /// `models/tests/cluster_model/inputs.rs` look for differences that this list lacks.
@@ -57,8 +59,8 @@ impl Gap {
 
         // The nodes that the setting `down` keeps down restart only after the clients' last answer.
         // That restart can change the verdict on a property, but not the clients' answers.
-        let checks_properties = !scenario.expect.is_empty() && scenario.sought().is_none();
-        let has_down_nodes = !Down::of(faults).is_none();
+        let checks_properties = !scenario.expect.is_empty() && scenario.sought.is_none();
+        let has_down_nodes = !faults.down.is_none();
         let may_restart = may_crash || (checks_properties && has_down_nodes);
 
         let may_be_unreachable = may_restart || may_split;
@@ -67,7 +69,7 @@ impl Gap {
         match self {
             Gap::Heartbeats => has_peers && (may_crash || may_split),
             Gap::LateMessages => has_peers && may_be_unreachable,
-            Gap::DiskCheck => may_restart && !faults.has(FaultMode::DiskCheck),
+            Gap::DiskCheck => may_restart && !faults.disk_check,
             Gap::Confirmation => may_lose_data && scenario.membership.is_none(),
             Gap::Repeats => has_peers && may_miss_answer,
             Gap::OtherInputs => true,
@@ -124,12 +126,11 @@ impl Gap {
 
     /// The variants of the protocol core's `Input` that the model may never give a node, because it
     /// leaves out this behaviour.
-    #[doc(hidden)]
     pub const fn inputs(self) -> &'static [&'static str] {
         match self {
             Gap::Heartbeats => &["Suspect"],
             Gap::DiskCheck => &["Verify", "Mark"],
-            Gap::OtherInputs => &["Overload", "Import", "Clock"],
+            Gap::OtherInputs => &["Overload", "Import", "Clock", "Stop"],
             Gap::LateMessages | Gap::Confirmation | Gap::Repeats => &[],
         }
     }
@@ -151,105 +152,153 @@ impl Report {
     }
 
     /// Like [`Report::not_covered`], without the settings.
-    #[doc(hidden)]
     pub fn gaps(&self) -> Vec<String> {
-        self.named_gaps().map(|(behaviour, _setting)| behaviour).collect()
+        self.named_gaps().into_iter().map(|(behaviour, _setting)| behaviour).collect()
     }
 
-    /// Returns each property that holds, together with the report that says so. That is this report
-    /// or one nested in it. An outcome that never happens counts too: in its own report, it appears
-    /// as a property that holds.
-    pub(super) fn holding(&self) -> impl Iterator<Item = (&Report, Property)> {
-        let of_outcomes = self.outcomes.iter().map(|line| &line.search.report);
-        // A verdict on a user's client code rests on the reports of several other checks.
-        let of_other_checks = self.combined.iter().flat_map(|combined| &combined.bases);
-        let reports = of_outcomes.chain(of_other_checks).chain([self]);
-        let checked = reports.flat_map(|report| {
-            report.judgements.iter().map(move |judgement| (report, judgement.property))
-        });
-        checked.filter(|(report, property)| report.holds(*property))
-    }
-
-    /// Describes everything that the `holds` verdicts leave out: behaviours of real nodes, failures
-    /// of real clients, and runs that an assumption excludes. Each description comes with the
-    /// setting that would add it to the scenario, if there is one.
-    fn named_gaps(&self) -> impl Iterator<Item = (String, Option<String>)> {
-        let of_nodes = self.open_gaps().filter_map(move |gap| {
-            // A behaviour of nodes is listed only if some setting can add it.
-            let setting = gap.setting(self.model.scenario())?;
-            Some((self.describe_gap_with_bound(gap), Some(setting)))
-        });
-        let client_failures = self.combined.iter().flat_map(|combined| &combined.gaps);
-        let of_clients = client_failures.map(|(failure, fault)| {
-            let setting = fault.map(|fault| format!("{} = 1 in [faults]", fault.budget()));
-            (failure.to_string(), setting)
-        });
-        let of_assumptions = self.assumptions().into_iter().map(|assumption| {
-            (String::from(assumption.what), assumption.setting.map(String::from))
-        });
-        of_nodes.chain(of_clients).chain(of_assumptions)
-    }
-
-    /// Describes the behaviour `gap`, which the scenario leaves out. If extra searches have tried
-    /// that behaviour, the text adds the bound on delays that they reached for all verdicts.
-    fn describe_gap_with_bound(&self, gap: Gap) -> String {
-        // Collect the bound of each verdict that `gap` limits, or `None` if it was not searched.
-        let mut bounds: Vec<Option<u8>> = Vec::new();
-        for (report, property) in self.holding() {
-            // Availability gets no extra searches, and would hide the bounds of the other verdicts.
-            if Class::of(property) != Class::Availability && report.leaves_open(gap, property) {
-                bounds.push(report.delays_in(gap, property));
+    /// Returns the findings that say that no run meets their goal. A verdict on a user's client
+    /// code is replaced by the findings of other checks on which it rests.
+    pub(crate) fn holding(&self) -> Vec<&Finding> {
+        let mut holding = Vec::new();
+        for finding in self.asked() {
+            match &finding.condition {
+                Some(condition) if finding.trace.is_none() => holding.extend(&condition.bases),
+                None if finding.status.has_no_run() => holding.push(finding),
+                _ => {}
             }
         }
-        for user_goal in self.user_goals.holding() {
-            let is_searched = user_goal.heartbeats.is_some() && self.searches_gap(gap);
-            bounds.push(if is_searched { user_goal.heartbeats } else { None });
-        }
-        // `None` is less than each `Some`, so one verdict without a bound leaves no common bound.
-        let common_bound = bounds.into_iter().min().flatten();
-        let remark = match common_bound {
-            None => String::new(),
-            Some(0) => " (searched only without delays)".into(),
-            Some(delays) => format!(" (searched {})", with_delays(delays)),
-        };
-        format!("{}{remark}", gap.what())
+        holding
+    }
+
+    fn named_gaps(&self) -> Vec<(String, Option<String>)> {
+        let without_run = self.findings.iter().filter(|finding| finding.trace.is_none());
+        let conditions = without_run.filter_map(|finding| finding.condition.as_deref());
+        let of_clients = conditions.flat_map(|condition| condition.gaps.iter().copied()).collect();
+        named_gaps(self.model.scenario(), &self.holding(), &of_clients)
     }
 
     /// Returns the behaviours of real nodes that at least one `holds` verdict does not fully cover.
-    pub(super) fn open_gaps(&self) -> impl Iterator<Item = Gap> {
-        Gap::of(self.model.scenario()).filter(|gap| {
-            // A verdict on a property that a user has written covers no such behaviour fully.
-            let user_goal_holds = self.user_goals.holding().next().is_some();
-            user_goal_holds
-                || self.holding().any(|(report, property)| report.leaves_open(*gap, property))
-        })
+    pub fn open_gaps(&self) -> impl Iterator<Item = Gap> {
+        let holding = self.holding();
+        let is_open = move |gap: &Gap| holding.iter().any(|finding| finding.leaves_open(*gap));
+        Gap::of(self.model.scenario()).filter(is_open)
     }
 
-    /// Whether the verdict on `property` omits some runs in which nodes behave as `gap` describes.
-    /// Missed heartbeats are the only such behaviour that a search can cover fully.
-    pub(super) fn leaves_open(&self, gap: Gap, property: Property) -> bool {
-        let is_fully_covered =
-            gap == Gap::Heartbeats && self.details.with_all_heartbeats.contains(&property);
-        !is_fully_covered
+    /// Describes what the verdict `finding` leaves out. An outcome has its own list, because its
+    /// models differ. All other verdicts share the list of the report.
+    pub(super) fn gaps_of(&self, finding: &Finding) -> Vec<String> {
+        let Goal::Outcome(_) = finding.goal else { return self.gaps() };
+        let named = named_gaps(finding.space.scenario(), &[finding], &BTreeSet::new());
+        named.into_iter().map(|(behaviour, _setting)| behaviour).collect()
     }
+}
 
-    /// Returns a bound on delays within which `property` has no violation, even if nodes behave as
-    /// `gap` describes. Returns `None` if no such search has ended.
-    pub fn delays_in(&self, gap: Gap, property: Property) -> Option<u8> {
-        // The searches with missed heartbeats also try the disk check, so both share one bound.
-        let bounds = &self.details.heartbeats;
-        let &(_, delays) = bounds.iter().find(|(searched, _)| *searched == property)?;
-        if self.searches_gap(gap) { Some(delays) } else { None }
-    }
-
-    /// Whether the extra searches that precede a "holds" try the behaviour `gap`. They always add
-    /// missed heartbeats. They add a restarted node's check of its disk if the model supports that.
-    /// A check that continues a saved run may have to drop it, so its report never claims it.
-    fn searches_gap(&self, gap: Gap) -> bool {
-        match gap {
-            Gap::Heartbeats => true,
-            Gap::DiskCheck => !self.details.has_past && self.model.checking_disks().is_some(),
-            Gap::LateMessages | Gap::Confirmation | Gap::Repeats | Gap::OtherInputs => false,
+/// Describes everything that the verdicts `holding` leave out: behaviours of real nodes, the
+/// failures of real clients in `of_clients`, and runs that an assumption excludes. Each description
+/// comes with the setting that would add it to `scenario`, if there is one.
+fn named_gaps(
+    scenario: &Scenario,
+    holding: &[&Finding],
+    of_clients: &BTreeSet<(&'static str, Option<Fault>)>,
+) -> Vec<(String, Option<String>)> {
+    let mut named = Vec::new();
+    for gap in Gap::of(scenario) {
+        // A behaviour of nodes is listed only if some setting can add it.
+        if let Some(setting) = gap.setting(scenario)
+            && holding.iter().any(|finding| finding.leaves_open(gap))
+        {
+            named.push((describe_with_bound(gap, holding), Some(setting)));
         }
     }
+    for (failure, fault) in of_clients {
+        let setting = fault.map(|fault| format!("{} = 1 in [faults]", fault.budget()));
+        named.push((failure.to_string(), setting));
+    }
+    for assumption in assumptions(holding) {
+        named.push((assumption.what.into(), assumption.setting.map(String::from)));
+    }
+    named
+}
+
+/// Describes the behaviour `gap`, which the scenario leaves out. If extra searches have tried that
+/// behaviour, the text adds the bound on delays that they reached for all verdicts in `holding`.
+fn describe_with_bound(gap: Gap, holding: &[&Finding]) -> String {
+    // Availability gets no extra searches, and would hide the bounds of the other verdicts.
+    let limited = holding
+        .iter()
+        .filter(|finding| finding.goal.class() != Class::Availability && finding.leaves_open(gap));
+    // `None` is less than each `Some`, so one verdict without a bound leaves no common bound.
+    let remark = match limited.map(|finding| finding.delays_in(gap)).min().flatten() {
+        None => String::new(),
+        Some(0) => " (searched only without delays)".into(),
+        Some(delays) => format!(" (searched {})", with_delays(delays)),
+    };
+    format!("{}{remark}", gap.what())
+}
+
+impl Finding {
+    /// Returns the behaviours of real nodes, such as missed heartbeats, that this verdict does not
+    /// fully cover if it has found no run.
+    pub fn gaps(&self) -> impl Iterator<Item = Gap> {
+        Gap::of(self.space.scenario()).filter(|gap| self.leaves_open(*gap))
+    }
+
+    /// Whether this verdict omits some runs in which nodes behave as `gap` describes. Missed
+    /// heartbeats are the only such behaviour that a search can cover fully.
+    pub(super) fn leaves_open(&self, gap: Gap) -> bool {
+        !(gap == Gap::Heartbeats && self.covers_heartbeats)
+    }
+
+    /// Returns a bound on delays within which no run meets the goal, even if nodes behave as `gap`
+    /// describes. Returns `None` if no such search has ended.
+    pub fn delays_in(&self, gap: Gap) -> Option<u8> {
+        let delays = self.heartbeats?;
+        // The searches with missed heartbeats also try the disk check, if the model supports it. A
+        // check that continues a saved run may have to drop it, so its report never claims it.
+        let is_searched = match gap {
+            Gap::Heartbeats => true,
+            Gap::DiskCheck => !self.space.has_past && self.space.model().checking_disks().is_some(),
+            Gap::LateMessages | Gap::Confirmation | Gap::Repeats | Gap::OtherInputs => false,
+        };
+        is_searched.then_some(delays)
+    }
+}
+
+impl Report {
+    /// Returns one short sentence that lists what the `holds` verdicts of this report do not fully cover:
+    /// behaviours of real nodes, and runs that an assumption excludes. `None` if the list is empty.
+    pub fn brief_gaps(&self) -> Option<String> {
+        let faults = &self.model.scenario().faults;
+        let mut names = Vec::from_iter(self.open_gaps().filter_map(|gap| short_name(gap, faults)));
+        names.extend(
+            assumptions(&self.holding()).iter().map(|assumption| assumption.short_name.into()),
+        );
+        if names.is_empty() {
+            return None;
+        }
+        Some(format!("Not fully checked: {}.", names.join(", ")))
+    }
+}
+
+/// Returns a short name for `gap`, a behaviour of real nodes that the scenario leaves out. Returns
+/// `None` if no setting can add that behaviour. If `faults` already allow it a few times, the name
+/// says what lies beyond that, in the form "more than 2 …".
+fn short_name(gap: Gap, faults: &Faults) -> Option<String> {
+    // `fault` is the kind of fault with which a scenario can imitate the behaviour, if there is
+    // one.
+    let (name, fault) = match gap {
+        Gap::Heartbeats => ("heartbeats", Some(Fault::Suspicion)),
+        Gap::LateMessages => ("early timeouts", Some(Fault::Timeout)),
+        Gap::DiskCheck => ("disk checks", None),
+        Gap::Repeats => ("resends", Some(Fault::Duplicate)),
+        Gap::Confirmation => ("the wait after a lost disk", None),
+        Gap::OtherInputs => return None,
+    };
+    let Some(fault) = fault else { return Some(name.into()) };
+    let words = fault.words();
+    Some(match faults[fault] {
+        0 => name.into(),
+        1 => format!("more than one {}", words.one),
+        allowed => format!("more than {allowed} {}", words.many),
+    })
 }

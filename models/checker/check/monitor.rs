@@ -7,7 +7,7 @@
 //! Rust.
 
 use super::planning::goal::Goal;
-use crate::cluster_model::internal::model_like;
+use crate::cluster_model::model_like;
 use crate::cluster_model::{Action, Class, ClusterModel, State};
 use crate::scenario::{OutcomeClaim, Property, Scenario, Sought};
 use crate::search::{Marks, Space};
@@ -48,9 +48,9 @@ pub(crate) fn asking_all(model: &ClusterModel, scenario: &Scenario) -> Option<Cl
 }
 
 /// Returns the lines of the scenario's `[outcomes]` that are true at the end of `run`.
-pub fn outcomes_of(run: &Trace) -> Vec<&'static OutcomeClaim> {
+pub fn outcomes_of(run: &Trace) -> Vec<&OutcomeClaim> {
     let mut true_lines = Vec::new();
-    for (index, line) in run.model.scenario().outcomes().iter().enumerate() {
+    for (index, line) in run.model.scenario().outcomes.iter().enumerate() {
         if is_met_after(Goal::Outcome(Sought::Line(index)), run, run.steps.len()) {
             true_lines.push(line);
         }

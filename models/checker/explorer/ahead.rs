@@ -4,8 +4,7 @@
 
 use super::states::States;
 use super::{Encodes, indexes};
-use crate::check::internal::{Ahead, Conclusion, Finder, caveats, limits_left};
-use crate::cluster_model::internal::actions_after_setup;
+use crate::check::{Ahead, Conclusion, Finder, caveats};
 use crate::search::Limits;
 use crate::trace::{Trace, model_for};
 use serde_json::{Value, json};
@@ -45,7 +44,7 @@ impl<M: Encodes> States<'_, M> {
         let report = &self.explorer.report;
         let scenario = run.model.scenario().clone().asking_as(report.model.scenario());
         let model = model_for(&scenario, None).map_err(|it| it.to_string())?;
-        let actions = actions_after_setup(run);
+        let actions = run.actions_after_setup();
         // Check that this model can replay the whole run. A run that was found for a user-defined
         // property may deliver a message that this model prunes.
         if indexes(&model.clone().with_heartbeats(), &actions).len() < actions.len() {
@@ -53,7 +52,7 @@ impl<M: Encodes> States<'_, M> {
                 "This run has a step that the search omits, so it cannot be continued.".into()
             );
         }
-        let limits = Limits { time: Some(PATIENCE), ..limits_left(report) };
+        let limits = Limits { time: Some(PATIENCE), ..report.limits_left() };
         Ahead::of(&Trace::new(&model, None, &actions), Finder::new(limits, &mut |_| true))
             .map_err(|it| it.to_string())
     }

@@ -53,7 +53,6 @@ pub enum ExplorerError {
 }
 
 /// A model that [`Explorer`] can show. It must use the same action type as the cluster model.
-#[doc(hidden)]
 pub trait Encodes:
     Model<State: Debug + Hash + Clone + PartialEq + Send + Sync, Action = Action>
     + Space<State = <Self as Model>::State, Action = Action>

@@ -10,11 +10,8 @@ use crate::check::conclusions::conclusion::Conclusion;
 use crate::check::monitor::{Monitor, asking_all};
 use crate::check::planning::goal::Goal;
 use crate::cluster_model::hashed::fingerprint;
-use crate::cluster_model::internal::{
-    BEYOND_THE_BOUND, WithinBound, explored_diagram, in_flight, refuting,
-};
-use crate::cluster_model::internal::{labelled, state_in_words};
 use crate::cluster_model::{Action, ClusterModel};
+use crate::cluster_model::{BEYOND_THE_BOUND, WithinBound};
 use crate::scenario::{Property, Sought};
 use crate::search::{Marks, Space};
 use crate::trace::{Trace, svg};
@@ -72,7 +69,7 @@ impl<'a, M: Encodes> States<'a, M> {
     fn start(&self, index: usize) -> Option<Position<M>> {
         let (start, report) = (self.starts().get(index)?.clone(), &self.explorer.report);
         let judged = asking_all(&start.run.model, report.model.scenario())?;
-        let monitor = |it: &Conclusion| Monitor::new(it.goal, &judged, report.own_properties());
+        let monitor = |it: &Conclusion| Monitor::new(it.goal, &judged, &report.own_properties);
         Some(Position {
             path: vec![index],
             start: start.clone(),
@@ -122,13 +119,13 @@ impl<'a, M: Encodes> States<'a, M> {
     fn view(&self, at: &Position<M>) -> Value {
         let (trace, cluster) = (&at.trace, &at.trace.model);
         let mut action = match trace.steps.last() {
-            Some(step) if at.path.len() > 1 => labelled(cluster, &trace.words(step)),
+            Some(step) if at.path.len() > 1 => cluster.labelled(&trace.words(step)),
             _ => at.start.label.clone(),
         };
         if at.leaves_bound {
             action += BEYOND_THE_BOUND;
         }
-        let mut text = state_in_words(cluster, trace.last());
+        let mut text = cluster.state_in_words(trace.last());
         for (node, host) in trace.last().nodes.iter().enumerate() {
             text.extend(cluster.stage(node, host).map(|stage| format!("\nn{node}: {stage}")));
         }
@@ -158,7 +155,7 @@ impl<'a, M: Encodes> States<'a, M> {
                 let why = self
                     .judged(at, Some(property))
                     .why()
-                    .map_or(String::new(), |why| format!(": {}", labelled(&at.trace.model, &why)));
+                    .map_or(String::new(), |why| format!(": {}", at.trace.model.labelled(&why)));
                 ("⚠", "False here", Some(format!("{name} is false here{why}.")))
             }
             (Goal::User { is_liveness: true, .. }, true) => {
@@ -168,7 +165,7 @@ impl<'a, M: Encodes> States<'a, M> {
                 ("⚠", "False here", Some(format!("{name} is false here.")))
             }
             (Goal::Outcome(Sought::Line(line)), true)
-                if !self.explorer.report.outcomes()[line].claim.is_possible =>
+                if !self.explorer.report.model.scenario().outcomes[line].is_possible =>
             {
                 (
                     "⚠",
@@ -215,7 +212,7 @@ impl<'a, M: Encodes> States<'a, M> {
         {
             Some(Goal::Violation(property)) => self.judged(at, Some(property)),
             Some(Goal::User { name, is_liveness, .. }) => {
-                refuting(self.judged(at, None), name, is_liveness)
+                self.judged(at, None).refuting(name, is_liveness)
             }
             _ => self.judged(at, None),
         };
@@ -257,13 +254,13 @@ impl<'a, M: Encodes> States<'a, M> {
         {
             caption.answer = verdict.answer();
         }
-        let (svg, tops) = explored_diagram(&trace);
+        let (svg, tops) = trace.explored_diagram();
         Some(json!({
             "svg": svg,
             "setup": trace.model.setup().len(),
             "tops": tops,
             "folds": folds,
-            "flying": Vec::from_iter((0..=trace.steps.len()).map(|it| in_flight(&trace, it))),
+            "flying": Vec::from_iter((0..=trace.steps.len()).map(|it| trace.in_flight(it))),
             "answer": caption.as_ref().map(|it| &it.answer),
             "cause": caption.as_ref().map(|it| &it.cause),
             "marks": caption.as_ref().map(|it| &it.steps),

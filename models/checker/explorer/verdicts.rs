@@ -14,7 +14,6 @@ use crate::check::planning::goal::Goal;
 use crate::check::planning::goal::marks;
 use crate::check::{Report, Status};
 use crate::cluster_model::ClusterModel;
-use crate::cluster_model::internal::actions_after_setup;
 use crate::cluster_model::numbers::{counted, grouped};
 use crate::scenario::{Mechanism, Property};
 use crate::trace::{Found, Trace};
@@ -190,7 +189,7 @@ impl<M: Encodes> Explorer<M> {
         run: &Trace,
     ) -> Result<Start<M>, ExplorerError> {
         let model = (self.encode)(run.model.clone());
-        let actions = actions_after_setup(run);
+        let actions = run.actions_after_setup();
         let indexes = indexes(&model, &actions);
         if let Some(impossible) = run.steps.get(run.model.setup().len() + indexes.len()) {
             return Err(ExplorerError::Action(run.words(impossible)));

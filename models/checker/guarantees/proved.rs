@@ -6,7 +6,7 @@
 //! happen any number of times. `tests/falsifier/` and `models/tests/checker/proved.rs` try to refute the rules.
 
 use super::Promise;
-use crate::scenario::internal::Down;
+use crate::scenario::Down;
 use crate::scenario::{Cluster, Fault, Property, Quorum, Scenario, Settings};
 use dynamo_proofs::refinement::Outside;
 
@@ -102,6 +102,6 @@ fn lost_disks(scenario: &Scenario) -> u8 {
     }
     // The nodes that are `down` from the start can also restart from a backup. They use no crash
     // budget, so count them in addition.
-    let down = Down::of(faults).nodes().count() as u8;
+    let down = faults.down.nodes().count() as u8;
     within_total(faults[Fault::DiskLoss].saturating_add(faults[Fault::Crash])).saturating_add(down)
 }

@@ -17,14 +17,12 @@ pub struct Row {
     /// How many states were explored.
     pub states: u64,
     /// The row as it is stored.
-    #[doc(hidden)]
     pub record: Record,
     /// For each of [`PROPERTIES`], the minimal sets of faults that break it.
     broken_by: Vec<Vec<FaultCounts>>,
 }
 
 /// A line of `theorems.jsonl`.
-#[doc(hidden)]
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Record {
@@ -36,7 +34,6 @@ pub struct Record {
 }
 
 /// The faults that violate a property.
-#[doc(hidden)]
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Cell {
@@ -49,7 +46,6 @@ pub struct Cell {
 }
 
 /// The faults and the length of a counterexample.
-#[doc(hidden)]
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Violation {
@@ -98,7 +94,6 @@ impl Row {
     }
 
     /// Reads a line of `theorems.jsonl`.
-    #[doc(hidden)]
     pub fn parse(line: &str) -> Result<Row, String> {
         let record: Record = serde_json::from_str(line).map_err(|error| error.to_string())?;
         if !record.cells.iter().map(|cell| cell.property).eq(PROPERTIES) {

@@ -9,7 +9,6 @@ use crate::rules::client::{Answered, Answers};
 use crate::state::summary::{Copy, Disks, Dot};
 use crate::state::{Action, Disk, Envelope, Hashed, Host, State, Violated};
 use dynamo_properties::bounded_history::{Ghost, Puts};
-use dynamo_properties::internal::refused;
 use dynamo_properties::linearizability::Judge;
 use dynamo_protocol::node::Node;
 use dynamo_protocol::store::{Record, RecordKey, Store};
@@ -171,7 +170,7 @@ impl ClusterModel {
                 ghost.covers(returned, answered.previous) && back.is_empty()
             }),
             Property::Regular => of_get(&|returned| {
-                let written = ghost.called.without(refused(ghost));
+                let written = ghost.called.without(ghost.refused());
                 let is_written = !answered.is_invented && returned.without(written).is_empty();
                 is_written && ghost.is_regular(returned, answered.acknowledged)
             }),
@@ -236,7 +235,6 @@ impl ClusterModel {
 
     /// Merges the copies and hints on the members' disks, and returns the puts that the result
     /// contains, for all keys.
-    #[doc(hidden)]
     pub fn held(&self, state: &State) -> Puts {
         let disks = self.disks(state);
         self.held_by(&disks, &state.run.ghost, former(&disks))

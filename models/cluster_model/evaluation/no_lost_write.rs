@@ -20,7 +20,6 @@ impl ClusterModel {
     /// failed. The function merges the owners' copies and the hints on the remaining disks. A put
     /// survives if the merged data contains that put, or a put that replaced it. A put also counts
     /// as surviving if it was deleted and the tombstone was garbage-collected.
-    #[doc(hidden)]
     pub fn lost(&self, state: &State, removed: u32) -> Puts {
         self.lost_by(&self.disks(state), &state.run.ghost, removed)
     }
@@ -31,7 +30,6 @@ impl ClusterModel {
 
     /// Returns the sets of disks whose loss `durable-f` must tolerate, as bit sets. Each set spans
     /// exactly `f` zones, or all zones if the cluster has fewer than `f`.
-    #[doc(hidden)]
     pub fn removals(&self, state: &State) -> impl Iterator<Item = u32> {
         let (placement, sets) = (&self.scenario().placement, 1u32 << state.nodes.len());
         let f = u32::from(self.scenario().f).min(placement.zones_of(sets - 1));

@@ -5,9 +5,9 @@ use crate::rules::ClusterModel;
 use crate::state::State;
 use crate::state::plan::set_of;
 use dynamo_properties::bounded_history::Phase;
-use dynamo_properties::internal::{Failure, notes};
-use dynamo_scenario::internal::{contradicts, sought_line};
+use dynamo_properties::notes::Failure;
 use dynamo_scenario::{ClientOutcome, Ending, NodeCondition, Property};
+use dynamo_scenario::{contradicts, sought_line};
 
 /// Returns `model` with an optimisation for finding an outcome. The search stops following a run as
 /// soon as a client's answer contradicts the wanted outcome. This has no effect if reductions are
@@ -35,7 +35,6 @@ impl ClusterModel {
 
     /// Returns the result of each client request that has ended in `state`. The model must record
     /// the history of operations, or this function panics.
-    #[doc(hidden)]
     pub fn outcome(&self, state: &State) -> ClientOutcome {
         let (plan, ghost) = (self.plan(), &state.run.ghost);
         let history = ghost.history.as_ref().expect("a model with history");
@@ -47,7 +46,7 @@ impl ClusterModel {
             (None, Phase::Returned(puts)) => {
                 let values = set_of(puts.iter().filter(|put| !plan.is_delete(*put)));
                 let operation = plan.operation(client, step);
-                if notes(ghost).is_some_and(|it| it.invented.contains(&operation)) {
+                if ghost.notes().is_some_and(|it| it.invented.contains(&operation)) {
                     Ending::Invented(values, values != puts)
                 } else if values.is_empty() {
                     Ending::None
@@ -55,12 +54,14 @@ impl ClusterModel {
                     Ending::Values(values, values != puts)
                 }
             }
-            _ => match notes(ghost).and_then(|it| it.failures.get(&plan.operation(client, step))) {
-                Some(Failure::Refused) => Ending::Refused,
-                Some(Failure::TimedOut) => Ending::TimedOut,
-                Some(Failure::Unanswered) => Ending::Unanswered,
-                None => Ending::Failed,
-            },
+            _ => {
+                match ghost.notes().and_then(|it| it.failures.get(&plan.operation(client, step))) {
+                    Some(Failure::Refused) => Ending::Refused,
+                    Some(Failure::TimedOut) => Ending::TimedOut,
+                    Some(Failure::Unanswered) => Ending::Unanswered,
+                    None => Ending::Failed,
+                }
+            }
         };
         let mut outcome = ClientOutcome::default();
         for (client, script) in state.run.clients[..plan.clients()].iter().enumerate() {

@@ -8,11 +8,11 @@ use crate::rules::ClusterModel;
 use crate::rules::memo::Memo;
 use crate::state::event::{Deviation, Event, Handled};
 use crate::state::{Disk, Host};
-use dynamo_proofs::internal::{NodeStep, Reaping, Work, check_with_horizons, idle_work};
 use dynamo_proofs::refinement::{Outside, Step};
+use dynamo_proofs::{NodeStep, Reaping, Work, check_with_horizons, idle_work};
 use dynamo_protocol::door::Start;
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
-use dynamo_protocol::internal::{stale_cache, votes};
+use dynamo_protocol::inspect::{stale_cache, votes};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::store::{Record, RecordKey, Store as _};
 use dynamo_scenario::{Problem, Property, Scenario};
@@ -52,7 +52,6 @@ impl ClusterModel {
     /// Whether searches check `refines` (the code follows the proved model) even though the
     /// scenario does not list that property. They skip it for a user's protocol variant or a
     /// deliberate bug, because those differ from the proved model on purpose.
-    #[doc(hidden)]
     pub fn watches_refinement(&self) -> bool {
         let scenario = self.scenario();
         self.variant().is_shipped()

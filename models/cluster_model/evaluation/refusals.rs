@@ -6,7 +6,6 @@
 
 use crate::rules::ClusterModel;
 use crate::state::State;
-use dynamo_properties::internal::refused;
 use dynamo_protocol::ids::NodeId;
 use dynamo_scenario::{Fault, Property, Scenario};
 
@@ -14,7 +13,7 @@ impl ClusterModel {
     /// Looks for a put that was refused to its client but was stored anyway. Returns the number of
     /// that put, and a node whose copy or hint has the put's value or request id.
     pub(crate) fn false_refusal(&self, state: &State) -> Option<(usize, NodeId)> {
-        let refused = refused(&state.run.ghost);
+        let refused = state.run.ghost.refused();
         if refused.is_empty() {
             return None;
         }
@@ -48,6 +47,6 @@ pub fn judging_only_refusals(model: ClusterModel) -> ClusterModel {
 /// first arrival, and refuses the second while it checks its disk.
 pub fn may_refuse_falsely(scenario: &Scenario) -> bool {
     let faults = &scenario.faults;
-    (faults.unnoticed && faults[Fault::RepeatedPut] + faults[Fault::Duplicate] > 0)
+    (faults.disk_check && faults[Fault::RepeatedPut] + faults[Fault::Duplicate] > 0)
         || scenario.cluster.policy.unsafe_choices().next().is_some()
 }

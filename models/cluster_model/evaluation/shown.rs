@@ -6,7 +6,6 @@ use crate::state::plan::set_of;
 use crate::state::summary::{Copy, DiskSummary, Disks, Dot, Roster, Version};
 use crate::state::{Disk, Envelope, Hashed, Host, State, Violated};
 use dynamo_properties::bounded_history::{Ghost, MAX_PUTS, Puts};
-use dynamo_properties::internal::notes;
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::store::{Record, RecordKey};
 use dynamo_protocol::versions::Object;
@@ -76,7 +75,7 @@ impl ClusterModel {
     /// Merges the owners' copies and the hints, and returns the puts in the result. Skips the disks
     /// in the bit set `removed`.
     pub(crate) fn held_by(&self, disks: &Disks, ghost: &Ghost, removed: u32) -> Puts {
-        let carts = notes(ghost).map(|it| &it.carts).filter(|it| !it.is_empty());
+        let carts = ghost.notes().map(|it| &it.carts).filter(|it| !it.is_empty());
         self.views.held.answer(
             mixed(hashes(disks).chain([u64::from(removed)])),
             |known| known.0 == *disks && known.1 == removed && known.2.as_ref() == carts,

@@ -22,7 +22,7 @@ impl Trace {
 
     /// Returns a copy of `step` whose action, text and events have the user's numbers. The state
     /// `after` is not converted.
-    pub(crate) fn shown_step(&self, step: &Step) -> Step {
+    pub fn shown_step(&self, step: &Step) -> Step {
         let numbering = self.model.numbering();
         let mut action = numbering.action(&step.action);
         if let Action::Call { client, what, .. } | Action::LoseAnswer { client, what, .. } =

@@ -61,7 +61,6 @@ impl Spill {
 
     /// For tests: makes a small search behave like a large one. It splits the states into many
     /// chunks, uses real files, and writes a checkpoint after each breadth-first level.
-    #[doc(hidden)]
     #[must_use]
     pub fn eager(self) -> Spill {
         Spill { sizes: TINY, ..self }

@@ -8,7 +8,7 @@
 use super::work::is_awaited_hint;
 use dynamo_protocol::door::{Effect, Effects, Input, Note, Timer};
 use dynamo_protocol::ids::{Key, NodeId};
-use dynamo_protocol::internal::{Unfinished, doubted_with, unfinished};
+use dynamo_protocol::inspect::{Unfinished, doubted_with, unfinished};
 use dynamo_protocol::message::{Answer, AnyLayout, Message, SameLayout};
 use dynamo_protocol::node::{Flag, Node};
 use dynamo_protocol::store::{Missing, Record, RecordKey};

@@ -237,8 +237,11 @@ impl Facts<'_> {
         let Some(Record::Refill(refill)) = self.step.record(side, &RecordKey::Refill) else {
             return self.facts.push(Fact::new("refilling", &[me]).is(false));
         };
-        let attempt =
-            self.universe.attempts.of(RefillId { life, losses: refill.lost.len() as u32 });
+        let attempt = self.universe.attempts.of(RefillId {
+            life,
+            only_gained: false,
+            losses: refill.lost.len() as u32,
+        });
         self.facts.push(Fact::new("refill", &[me]).is(attempt));
         for lost in refill.lost {
             let lost = self.universe.incarnations.of(lost);

@@ -122,7 +122,9 @@ impl Follower<'_> {
         // Skip this loop for a `Clock` input, which says that the node's clock was set back. The
         // node may then delete the records of some client sessions. That is safe, because the input
         // guarantees that those sessions have not begun yet.
-        for (name, _) in step.writes.iter().filter(|_| !matches!(step.input, Input::Clock { .. })) {
+        for (name, _) in
+            step.writes.iter().filter(|_| !matches!(step.input, Input::Clock { .. } | Input::Stop))
+        {
             let last = match (name, (step.records)(name)) {
                 (&RecordKey::Session(client), Some(Record::Session(sequence))) => {
                     RequestId { client, sequence }
@@ -170,7 +172,8 @@ impl Follower<'_> {
             _ => return Ok(()),
         };
         let disk = self.state.universe.incarnations.of((step.node.id(), life));
-        let first = self.state.universe.attempts.of(RefillId { life, losses: 0 });
+        let first =
+            self.state.universe.attempts.of(RefillId { life, only_gained: false, losses: 0 });
         let attempt = self.claims("refill").first().map_or(first, |claim| claim.value);
         self.state.take(action, &[me, disk, attempt])?;
         // The disk may still have a counter from which the node generates dots (write ids). The
@@ -363,7 +366,7 @@ impl Follower<'_> {
         // incarnation, a node numbers its attempts in increasing order. So `new` is certainly
         // unused only if it has the incarnation of `old` and a higher number. Otherwise mark it as
         // already requested, so that the model rejects the action.
-        if old.life != new.life || old.losses >= new.losses {
+        if old.life != new.life || old >= new {
             self.state.learn(Fact::new("requested", &[self.me, attempt]));
         }
         let news = self.claims("heard").into_iter().find(|heard| !self.state.has(heard));

@@ -9,7 +9,7 @@
 use super::facts::Side;
 use super::{Deviation, Observed, Step};
 use dynamo_protocol::ids::{Key, NodeId};
-use dynamo_protocol::internal::{Heading, headings};
+use dynamo_protocol::inspect::{Heading, headings};
 use dynamo_protocol::membership::View;
 use dynamo_protocol::node::{Layouts, Node};
 use dynamo_protocol::store::{Missing, Record, RecordKey, Store};

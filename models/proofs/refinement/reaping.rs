@@ -13,7 +13,7 @@ use super::{Deviation, Step};
 use crate::ivy::Element;
 use dynamo_protocol::door::{Delay, Effect, Input, Note, Timer};
 use dynamo_protocol::ids::{Key, NodeId};
-use dynamo_protocol::internal::{Vote, votes};
+use dynamo_protocol::inspect::{Vote, votes};
 use dynamo_protocol::membership::Phase;
 use dynamo_protocol::merkle::Hash;
 use dynamo_protocol::message::{Message, Round, SameLayout};

@@ -10,7 +10,6 @@ use super::facts::Side;
 use super::state::Followed;
 use dynamo_protocol::door::{Effect, Input};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
-use dynamo_protocol::internal::was_declared_down;
 use dynamo_protocol::membership::{Membership, Phase, View};
 use dynamo_protocol::message::{Answer, AnyLayout, Message, Replicas};
 use dynamo_protocol::node::{Layouts, OpenRequest};
@@ -103,7 +102,7 @@ impl Step<'_> {
             // again.
             let is_skipped = |owner: &&NodeId| {
                 !has_vote(owner)
-                    && stage.membership.is_some_and(|known| was_declared_down(known, **owner))
+                    && stage.membership.is_some_and(|known| known.has_declaration(**owner))
             };
             let skipped = list.primaries().iter().filter(is_skipped).count();
             let stands_in =

@@ -191,7 +191,7 @@ impl Domain for Universe {
             },
             "incarnation" => format!("#{}", self.incarnations.get(element).1.0),
             "attempt" => {
-                let RefillId { life, losses } = self.attempts.get(element);
+                let RefillId { life, losses, .. } = self.attempts.get(element);
                 format!("#{}.{losses}", life.0)
             }
             "read_quorum" => set(self.read_quorums.get(element).iter().map(node).collect()),

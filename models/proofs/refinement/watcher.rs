@@ -8,7 +8,7 @@ use super::{Deviation, Outside, Step, request_of};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Effect, Effects, Input, Note, Timer};
 use dynamo_protocol::ids::{Key, NodeId};
-use dynamo_protocol::internal::{Vote, votes};
+use dynamo_protocol::inspect::{Vote, votes};
 use dynamo_protocol::membership::Phase;
 use dynamo_protocol::message::{AnyLayout, Message, Operation, Request, SameLayout};
 use dynamo_protocol::node::{Flag, Layouts, Node, OpenRequest, Progress};

@@ -1,7 +1,7 @@
 //! Draws small scenarios. Some absurd store must break each `holds` or `never` that is not marked as empty.
 
 use super::{TABLE, has_run};
-use dynamo_fixtures::sample::internal::Draft;
+use dynamo_fixtures::sample::draft::Draft;
 use dynamo_models::check::{Check, Report, Status};
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::Limits;
@@ -28,15 +28,17 @@ fn scenario(seed: u64) -> Option<(Scenario, String)> {
 }
 
 /// The names of the verdicts without a run and without a mark.
-fn claims(report: &Report) -> Vec<&'static str> {
+fn claims(report: &Report) -> Vec<String> {
     let mut claims = Vec::new();
-    for property in report.judgements.iter().map(|it| it.property) {
+    for property in report.properties().iter().map(|it| it.property().unwrap()) {
         let holds = report.finding(property.name()).unwrap().status == Status::Holds;
-        claims.extend((holds && report.why_empty(property).is_none()).then_some(property.name()));
+        claims.extend(
+            (holds && report.why_empty(property).is_none()).then(|| property.name().to_string()),
+        );
     }
-    for line in report.outcomes().iter().filter(|it| it.finding.status == Status::Unreachable) {
-        let is_marked = line.search.report.why_empty(Property::Linearizable).is_some();
-        claims.extend((!is_marked).then_some(line.finding.name));
+    for line in report.outcomes().iter().filter(|it| it.status == Status::Unreachable) {
+        let is_marked = line.why_empty().is_some();
+        claims.extend((!is_marked).then_some(line.name.clone()));
     }
     claims
 }
@@ -51,7 +53,7 @@ fn an_absurd_store_breaks_each_verdict_that_is_not_marked_as_empty() {
         count += open.len();
         for row in TABLE {
             let mut asking = scenario.clone();
-            asking.expect.retain(|it| open.contains(&it.0.name()));
+            asking.expect.retain(|it| open.iter().any(|name| name == it.0.name()));
             if !open.is_empty() {
                 let report =
                     crate::verdicts_only(&asking).limits(limits).variant(row.store).run().unwrap();

@@ -114,7 +114,7 @@ fn assert_table(encoding: Encoding) {
             );
             let report = check().variant(row.store).run().unwrap();
             for name in control.findings().map(|it| it.name) {
-                if !has_run(report.finding(name).unwrap().status) {
+                if !has_run(report.finding(&name).unwrap().status) {
                     wrong.push(format!("{} passes `{name}` with {cluster}", row.name));
                 }
             }

@@ -84,7 +84,7 @@ fn both_encodings_give_the_same_verdicts_and_lengths() {
         let (actors, cluster) =
             (as_actors(&scenario), crate::verdicts_only(&scenario).run().unwrap());
         assert_eq!(actors.outcome(), Outcome::AsExpected, "{name}:\n{actors}");
-        assert_eq!(actors.judgements.len(), cluster.judgements.len());
+        assert_eq!(actors.properties().len(), cluster.properties().len());
         for (theirs, ours) in actors.findings().zip(cluster.findings()) {
             assert_eq!(theirs.status, ours.status, "{name}: {theirs}");
             if theirs.status == Status::Refuted {
@@ -98,7 +98,10 @@ fn both_encodings_give_the_same_verdicts_and_lengths() {
         }
     }
     for name in ["no-lost-write", "converges", "linearizable", "available-writes"] {
-        assert!(seen.contains(&(name, true)) && seen.contains(&(name, false)), "{name}");
+        assert!(
+            seen.contains(&(name.into(), true)) && seen.contains(&(name.into(), false)),
+            "{name}"
+        );
     }
 }
 
@@ -241,7 +244,7 @@ fn own_properties_get_each_status() {
             })
     };
     let own = |report: &Report| {
-        Vec::from_iter(report.findings().skip(report.judgements.len()).map(|it| it.to_string()))
+        Vec::from_iter(report.findings().skip(report.properties().len()).map(|it| it.to_string()))
     };
     let report = check().run().unwrap();
     let expected = [
@@ -276,9 +279,9 @@ fn a_limit_makes_the_actors_inconclusive() {
     let (scenario, limits) = (named("hint"), Limits { states: Some(5), ..Limits::default() });
     let report =
         crate::verdicts_only(&scenario).encoding(Encoding::Actor).limits(limits).run().unwrap();
-    assert!(report.judgements.iter().all(|one| one.verdict == Verdict::Inconclusive));
+    assert!(report.properties().iter().all(|one| one.status == Status::Inconclusive));
     assert_eq!(
-        (report.judgements.len(), report.outcome()),
+        (report.properties().len(), report.outcome()),
         (scenario.expect.len(), Outcome::Inconclusive)
     );
 }

@@ -3,9 +3,7 @@
 
 use crate::actor::actors::parsed;
 use crate::{named, suite_up_to};
-use dynamo_models::check::internal::searches;
 use dynamo_models::check::{Check, Encoding, Engine, Report, Runs, Status};
-use dynamo_models::cluster_model::internal::search_in_single_steps;
 use dynamo_models::cluster_model::{Bound, Bounded, ClusterModel};
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::Limits;
@@ -21,7 +19,7 @@ fn join(more: &str) -> Scenario {
     ))
 }
 
-fn statuses(check: Check<'_>) -> Vec<(&'static str, Status)> {
+fn statuses(check: Check<'_>) -> Vec<(String, Status)> {
     check.run().unwrap().findings().map(|it| (it.name, it.status)).collect()
 }
 
@@ -41,7 +39,7 @@ fn stateright_counts_the_states_of_the_bounded_cluster_model() {
     };
     let counts = [0, 1].map(|delays| {
         let space = Bounded::new(&whole, Bound::Delays(delays));
-        let ours = search_in_single_steps(space, &[Property::NoLostWrite]).progress.unique;
+        let ours = space.search_in_single_steps(&[Property::NoLostWrite]).progress.unique;
         assert_eq!(
             count(ActorCluster::with_delays(&scenario, delays).unwrap(), Limits::default()),
             ours
@@ -77,7 +75,10 @@ fn the_encodings_give_the_same_verdicts_within_a_bound() {
         seen.extend(ours);
     }
     for name in ["converges", "no-lost-write"] {
-        assert!(seen.contains(&(name, Status::Holds)) && seen.contains(&(name, Status::Refuted)));
+        assert!(
+            seen.contains(&(name.into(), Status::Holds))
+                && seen.contains(&(name.into(), Status::Refuted))
+        );
     }
 }
 
@@ -119,7 +120,7 @@ fn own_properties_see_the_states_amid_forced_steps() {
     let check =
         crate::verdicts_only(&scenario).always("not two", |state| state.copies().count() != 2);
     let report = check.run().unwrap();
-    let refuting = searches(&report).iter().find(|it| it.refuted == ["not two"]).unwrap();
+    let refuting = report.searches().iter().find(|it| it.refuted == ["not two"]).unwrap();
     assert_eq!(refuting.delays, Some(0));
 }
 

@@ -1,10 +1,10 @@
 //! Tests the generated scenarios. `dynamo check` runs many more of them, and `mistakes/` measures
 //! which planted mistakes they detect.
 
-use dynamo_models::analyses::generator::internal::{Draw, draws, pairs};
+use dynamo_models::analyses::generator::draws::{Draw, draws, pairs};
 use dynamo_models::analyses::generator::{SCENARIOS, sample};
 use dynamo_models::check::{Status, Verdict};
-use dynamo_models::scenario::internal::SCHEMA;
+use dynamo_models::scenario::SCHEMA;
 use dynamo_models::scenario::{Fault, Move, Property, Scenario};
 use dynamo_models::trace::{Trace, TraceFile, replay_on_core};
 use std::collections::{BTreeMap, BTreeSet};
@@ -147,7 +147,7 @@ fn their_runs_find_bugs_of_the_museum() {
             sample(&scenario, seed).refuted
         };
         let report = (0..100 * SCENARIOS).find_map(refutes).unwrap_or_else(|| panic!("{decision}"));
-        let Verdict::Refuted(run) = &report.judgements[0].verdict else { panic!("{decision}") };
+        let Some(run) = &report.properties()[0].actions() else { panic!("{decision}") };
         let file = TraceFile::of(&Trace::new(&report.model, Some(property), run));
         assert_eq!(file.property.as_deref(), Some(property.name()));
         assert!(replay_on_core(&file).expect("it replays").refutes());
@@ -233,8 +233,8 @@ fn fails_beside_a_dead_node(
         outcomes = {{ 'c0.1 = failed' = 'never' }}"
     );
     let report = crate::verdicts_only(&Scenario::parse(&text, "dead").unwrap()).run().unwrap();
-    assert!(report.judgements.is_empty(), "a premise is violated: {report}");
-    let finding = &report.outcomes()[0].finding;
+    assert!(report.properties().is_empty(), "a premise is violated: {report}");
+    let finding = &report.outcomes()[0];
     assert_ne!(finding.status, Status::Inconclusive);
     finding.trace.iter().for_each(|run| println!("{text}\n{run}"));
     finding.trace.is_some()

@@ -68,7 +68,7 @@ fn bugs_show_within_their_length_and_the_safe_protocol_holds() {
         let shown = show(&exhibit, Limits::default(), &mut |_| true).expect("a cluster");
         let (length, within) = (shown.length(), exhibit.within);
         let told =
-            format!("{}: {length:?} of {within}, safe {:?}", exhibit.bug, shown.safe.judgements);
+            format!("{}: {length:?} of {within}, safe {:?}", exhibit.bug, shown.safe.properties());
         assert_eq!(shown.outcome(&exhibit), Outcome::AsExpected, "{told}");
     }
 }

@@ -4,7 +4,7 @@ use crate::{is_whole, sampled};
 use dynamo_models::analyses::theorems::{
     Broken, Configuration, Effort, Gets, LECTURE, PROPERTIES, Row, Theorem, required,
 };
-use dynamo_models::check::{Options, Verdict, check};
+use dynamo_models::check::{Check, Verdict};
 use dynamo_models::scenario::{Fault, FaultCounts, Faults, Property, Quorum, Switch};
 use dynamo_models::search::Limits;
 use std::collections::BTreeSet;
@@ -44,13 +44,13 @@ fn sets() -> Vec<FaultCounts> {
 fn checked(configuration: &Configuration, set: FaultCounts) -> Vec<(Property, Option<usize>)> {
     let mut scenario = configuration.scenario(MOST);
     scenario.faults = Faults { budgets: set, ..Faults::default() };
-    let report = check(&scenario, &Options::default(), &mut |_| true).expect("a cluster");
-    let length = |verdict: &Verdict| match verdict {
-        Verdict::Refuted(trace) => Some(trace.len()),
-        Verdict::Holds => None,
-        Verdict::Inconclusive => panic!("there is no limit"),
-    };
-    report.judgements.iter().map(|one| (one.property, length(&one.verdict))).collect()
+    let report = Check::new(&scenario).run().expect("a cluster");
+    assert_eq!(report.limited_by(), None);
+    report
+        .properties()
+        .iter()
+        .map(|one| (one.property().unwrap(), one.actions().map(|run| run.len())))
+        .collect()
 }
 
 /// A single search for all minimal sets of faults must agree with separate checks, one for each set

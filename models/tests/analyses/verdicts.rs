@@ -3,7 +3,7 @@
 
 use dynamo_models::analyses::promises::words::{Answer, down};
 use dynamo_models::analyses::promises::{Condition, Promise};
-use dynamo_models::check::{Options, Outcome, check};
+use dynamo_models::check::{Check, Outcome};
 use dynamo_models::scenario::{Expectation, Property, Scenario};
 use dynamo_models::search::Limits;
 
@@ -25,7 +25,7 @@ pub(crate) fn scenario(top: &str, cluster: &str, scripts: &str, rest: &str) -> S
 /// Checks the scenario. Returns the answer of `dynamo promises` and the expected verdict for each
 /// property of the scenario that this command can answer.
 fn answers(scenario: &Scenario) -> Vec<(Answer, Expectation)> {
-    let report = check(scenario, &Options::default(), &mut |_| true).expect("a cluster");
+    let report = Check::new(scenario).run().expect("a cluster");
     assert_eq!(report.outcome(), Outcome::AsExpected, "{}", scenario.to_toml());
     let most = scenario.faults.budgets.total();
     let answer = |&(property, expected): &(Property, Option<Expectation>)| {

@@ -2,9 +2,7 @@
 //! it finds for a user's own variant of the protocol.
 
 use crate::analyses::verdicts::scenario;
-use dynamo_models::check::internal::{
-    Finder, assumptions_of, conclusions, searches, with_other_owners, with_status,
-};
+use dynamo_models::check::Finder;
 use dynamo_models::check::{Check, Gap, Status};
 use dynamo_models::cluster_model::placements::Placements;
 use dynamo_models::cluster_model::{ClusterModel, Disk};
@@ -37,8 +35,8 @@ fn a_verdict_names_the_owners_only_if_a_named_node_makes_them_a_choice() {
     ] {
         let rest = format!("[search] {search} [expect] no-lost-write='holds'");
         let asked = scenario("", &format!("nodes={nodes} n=2 r=1 w=2"), script, &rest);
-        let report = with_other_owners(Check::new(&asked), false).run().unwrap();
-        let caveats = conclusions(&report)[0].caveats().concat();
+        let report = Check::new(&asked).with_other_owners(false).run().unwrap();
+        let caveats = report.conclusions()[0].caveats().concat();
         assert_eq!(
             caveats.contains("only with the owners n0 and n1"),
             is_named,
@@ -52,7 +50,7 @@ fn other_owners_lift_the_caveat_only_if_they_agree() {
     let rest = "[expect] no-lost-write='holds' regular='holds'";
     let asked = scenario("", "nodes=3 n=2 r=1 w=1 read-repair='off'", "put k@0,get k@0", rest);
     let report = Check::new(&asked).run().unwrap();
-    let [same, reversed] = &conclusions(&report)[..] else { panic!("{report}") };
+    let [same, reversed] = &report.conclusions()[..] else { panic!("{report}") };
     assert_eq!((same.reservation(), &same.placement), (None, &None));
     assert!(reversed.answer().contains("But it is refuted with the owners n"), "{report}");
     assert!(reversed.placement.is_some() && reversed.status == Status::Holds);
@@ -63,17 +61,17 @@ fn a_past_that_rules_out_other_owners_keeps_the_caveat() {
     let text = "format = 1\ncluster = { nodes = 3, n = 2, r = 2, w = 2, quorum = 'strict' }\nfaults.down = [2]\n\
                 client = [{ steps = ['put k', 'get k'] }]\npast.writes = ['v1 on 0 1']\noutcomes.'c0.2 = failed' = 'never'";
     let report = Check::new(&Scenario::parse(text, "t").unwrap()).run().unwrap();
-    assert!(conclusions(&report)[0].placement.is_some(), "{report}");
+    assert!(report.conclusions()[0].placement.is_some(), "{report}");
 }
 
 #[test]
 fn other_owners_that_a_limit_has_cut_short_keep_the_caveat() {
     let asked = scenario("", "nodes=3 n=2 r=1 w=2", "put k@0", "[expect] no-lost-write='holds'");
     let whole = Check::new(&asked).run().unwrap();
-    assert!(conclusions(&whole)[0].placement.is_none());
+    assert!(whole.conclusions()[0].placement.is_none());
     let report = Check::new(&asked).progress(|now| now.unique <= whole.unique()).run().unwrap();
     assert_eq!(report.why_empty(Property::NoLostWrite), None);
-    assert!(conclusions(&report)[0].placement.is_some());
+    assert!(report.conclusions()[0].placement.is_some());
 }
 
 #[test]
@@ -95,7 +93,7 @@ fn the_bound_with_heartbeats_rises_while_it_is_cheap() {
         "[faults] crashes=1 [expect] no-lost-write='holds'",
     );
     let report = Check::new(&asked).run().unwrap();
-    assert!(report.delays_in(Gap::Heartbeats, Property::NoLostWrite) > Some(2));
+    assert!(report.property(Property::NoLostWrite).unwrap().delays_in(Gap::Heartbeats) > Some(2));
 }
 
 #[test]
@@ -106,14 +104,11 @@ fn a_run_for_one_goal_decides_another() {
     // same run must then decide the other goals.
     static STOP: AtomicBool = AtomicBool::new(false);
     let check = Check::new(&asked).limits(Limits { stop: Some(&STOP), ..Limits::default() });
-    let check = with_status(check, |known| STOP.store(!known()[0].is_open, Ordering::Relaxed));
+    let check = check.with_status(|known| STOP.store(!known()[0].is_open, Ordering::Relaxed));
     let report = check.run().unwrap();
-    assert!(
-        report.outcomes().iter().all(|line| line.finding.status == Status::Reached),
-        "{report}"
-    );
+    assert!(report.outcomes().iter().all(|line| line.status == Status::Reached), "{report}");
     assert!(report.finding("no-lost-write").unwrap().trace.is_none());
-    assert_eq!(searches(&report).iter().filter(|it| it.kind == "other-runs").count(), 2);
+    assert_eq!(report.searches().iter().filter(|it| it.kind == "other-runs").count(), 2);
 }
 
 #[test]
@@ -215,7 +210,7 @@ fn an_abstraction_that_a_limit_has_stopped_clears_nothing() {
     let asked = Scenario::parse(text, "t").unwrap();
     let limits = Limits { states: Some(3_000), ..Limits::default() };
     let report = Check::new(&asked).limits(limits).run().unwrap();
-    let searches = searches(&report);
+    let searches = report.searches();
     assert!(searches.iter().any(|it| it.kind == "coarse"), "{searches:?}");
     assert_eq!(report.outcome(), dynamo_models::check::Outcome::Inconclusive);
 }
@@ -226,13 +221,16 @@ fn a_verdict_under_last_writer_wins_says_whether_it_needs_equal_clocks() {
     let cluster = "nodes=2, n=2, r=2, w=1, anti-entropy='off', versioning='last-writer-wins'";
     let asked = crate::scenario(cluster, "put k@0, put k@1, get k@0", rest);
     let report = Check::new(&asked).run().unwrap();
-    for one in conclusions(&report) {
+    for one in report.conclusions() {
         let but = format!("it is {} if clocks disagree", one.opposite());
         assert_eq!(one.answer().contains(&but), one.name != "converges", "{report}");
     }
-    assert_eq!(assumptions_of(&report, Property::Converges), []);
-    let untried = with_other_owners(Check::new(&asked), false).run().unwrap();
-    assert_eq!(assumptions_of(&untried, Property::Converges)[0].name, "skewed-clocks");
+    assert_eq!(report.property(Property::Converges).unwrap().assumptions(), []);
+    let untried = Check::new(&asked).with_other_owners(false).run().unwrap();
+    assert_eq!(
+        untried.property(Property::Converges).unwrap().assumptions()[0].name,
+        "skewed-clocks"
+    );
 }
 
 #[test]

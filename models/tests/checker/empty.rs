@@ -2,14 +2,14 @@
 //! *empty* (vacuous) verdict: a property that holds only because no run exercises it. A run that
 //! does exercise the property is called a *witness*.
 
-use dynamo_models::check::{Outcome, Refinement, Report, check};
+use dynamo_models::check::{Check, Outcome, Refinement, Report};
 use dynamo_models::scenario::Property;
 use dynamo_models::search::Limits;
 
 fn report(steps: &[&str], rest: &str, states: Option<u64>) -> Report {
     let cluster = "nodes = 2, n = 2, r = 1, w = 1, quorum = 'strict', anti-entropy = 'off'";
     let scenario = crate::scenario(cluster, &steps.join(", "), rest);
-    check(&scenario, &Limits { states, ..Limits::default() }.into(), &mut |_| true).unwrap()
+    Check::new(&scenario).limits(Limits { states, ..Limits::default() }).run().unwrap()
 }
 
 fn why_empty(steps: &[&str], faults: &str, property: &str) -> Option<String> {
@@ -154,7 +154,7 @@ fn a_never_needs_the_answers_that_it_builds_on() {
         let report =
             report(&steps, &format!("{faults}\noutcomes = {{ '{line}' = 'never' }}"), None);
         assert_eq!(report.outcome(), Outcome::AsExpected, "{report}");
-        let why = report.outcomes()[0].search.report.why_empty(Property::Linearizable);
+        let why = report.outcomes()[0].why_empty();
         let expected = (!lacks.is_empty()).then(|| format!("there is no run in which {lacks}"));
         assert_eq!(why, expected, "{steps:?}: {line}");
     }
@@ -176,7 +176,7 @@ fn a_never_with_two_gets_needs_the_value_of_the_first() {
                     outcomes = { 'c0.2 = v1, c0.3 = none' = 'never' }";
         let report = report(&["put a@0", first, "get a@0"], rest, None);
         assert_eq!(report.outcome(), Outcome::AsExpected, "{report}");
-        let why = report.outcomes()[0].search.report.why_empty(Property::Linearizable);
+        let why = report.outcomes()[0].why_empty();
         assert_eq!(why.is_some_and(|it| it.contains("the get c0.2 returns v1")), is_empty);
     }
 }

@@ -149,7 +149,7 @@ fn any_clock_can_be_the_fastest() {
     let rest = "faults.skewed-clocks = 'on'\noutcomes.'c0.4 = v1' = 'possible'";
     let report =
         Check::new(&scenario(&cluster, "put k@1, put k@0, put k@2, get k@0", rest)).run().unwrap();
-    replay_on_core(&TraceFile::of(report.outcomes()[0].finding.trace.as_ref().unwrap())).unwrap();
+    replay_on_core(&TraceFile::of(report.outcomes()[0].trace.as_ref().unwrap())).unwrap();
 }
 
 #[test]
@@ -157,7 +157,7 @@ fn a_bug_in_the_check_of_the_disk_is_found_without_the_switch() {
     let scenario = scenario(PAIR, "put k@0", "faults.crashes = 1\nexpect.no-lost-write = 'holds'");
     let report = Check::new(&scenario).run().unwrap();
     assert!(
-        report.delays_in(Gap::DiskCheck, Property::NoLostWrite) > Some(1),
+        report.property(Property::NoLostWrite).unwrap().delays_in(Gap::DiskCheck) > Some(1),
         "the bound rises while that is cheap"
     );
     let check = Check::new(&scenario).variant(|node, input| {
@@ -178,7 +178,7 @@ fn a_premature_timeout_costs_one_delay_in_all() {
     let rest = format!("{rest}\noutcomes.'c0.1 = failed' = 'possible'");
     let report =
         Check::new(&scenario("nodes = 4, n = 4, r = 2, w = 2", "put k", &rest)).run().unwrap();
-    assert_eq!(report.outcomes()[0].name(), "possible");
+    assert_eq!(report.outcomes()[0].word(), "possible");
 }
 
 #[test]

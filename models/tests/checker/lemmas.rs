@@ -2,8 +2,8 @@
 //! search for that outcome. For example, if `regular` holds, no outcome that needs a stale read is
 //! possible.
 
-use dynamo_models::check::internal::{lemma_of, method_line, needs_stale_read, ruling_out};
 use dynamo_models::check::{Check, Status};
+use dynamo_models::check::{method_line, needs_stale_read, ruling_out};
 use dynamo_models::scenario::{ClientOutcome, Property, Scenario};
 
 fn scenario(cluster: &str, scripts: &[&str], rest: &str) -> Scenario {
@@ -48,15 +48,12 @@ fn a_never_follows_from_regular_only_if_that_holds() {
     };
     let report = check("r = 2, w = 2");
     let line = &report.outcomes()[0];
-    assert_eq!(
-        (line.finding.status, lemma_of(line)),
-        (Status::Unreachable, Some(Property::Regular))
-    );
+    assert_eq!((line.status, line.lemma()), (Status::Unreachable, Some(Property::Regular)));
     assert!(method_line(&report).ends_with("A \"never\" follows from regular, which holds."));
     assert!(report.findings().count() == 1 && report.limited_by().is_none());
     assert!(!report.not_covered().is_empty());
     for canary in ["r = 1, w = 1", "r = 2, w = 2, versioning = 'last-writer-wins'"] {
-        assert_eq!(check(canary).outcomes()[0].finding.status, Status::Reached, "{canary}");
+        assert_eq!(check(canary).outcomes()[0].status, Status::Reached, "{canary}");
     }
 }
 
@@ -89,9 +86,9 @@ fn with_several_placements_a_proved_lemma_comes_before_the_rounds_of_its_line() 
         rest,
     );
     let mut last = (0, 0);
-    let check = dynamo_models::check::internal::with_status(Check::new(&asked), |known| {
+    let check = Check::new(&asked).with_status(|known| {
         last = (known()[0].finished, known()[0].placements);
     });
-    assert_eq!(lemma_of(&check.run().unwrap().outcomes()[0]), Some(Property::Regular));
+    assert_eq!(check.run().unwrap().outcomes()[0].lemma(), Some(Property::Regular));
     assert_eq!(last, (2, 2));
 }

@@ -3,7 +3,6 @@
 
 use crate::is_thorough;
 use crate::scenario;
-use dynamo_models::check::internal::gaps_of;
 use dynamo_models::check::{Check, Report, Runs, Status, Verdict};
 use dynamo_models::cluster_model::{Bound, Bounded};
 use dynamo_models::scenario::{Property, Scenario};
@@ -81,7 +80,9 @@ fn stopped(
     let report = check.quick().run().unwrap();
     FULL_READINGS.set(0);
     for &(property, _) in &whole.model.scenario().expect {
-        bounds.extend(report.cleared(property).iter().map(|it| (property, it.runs)));
+        bounds.extend(
+            report.property(property).unwrap().cleared().iter().map(|it| (property, it.runs)),
+        );
     }
     (report, bounds)
 }
@@ -123,8 +124,10 @@ fn stop_everywhere(scenario: &Scenario) -> usize {
                 assert!(!is_open || report.limited_by().is_some(), "{limit:?} at {share}: {now}");
                 effective.extend(is_open.then_some(limit));
             }
-            for one in report.judgements.iter().filter(|one| one.verdict == Verdict::Holds) {
-                let gaps = |report| BTreeSet::from_iter(gaps_of(report, one.property));
+            for one in report.properties().iter().filter(|one| one.status == Status::Holds) {
+                let gaps = |report: &Report| {
+                    BTreeSet::from_iter(report.property(one.property().unwrap()).unwrap().gaps())
+                };
                 assert!(
                     gaps(&whole).is_subset(&gaps(&report)),
                     "{limit:?} at {share} closes a gap"
@@ -168,8 +171,14 @@ fn no_limit_closes_a_gap() {
     let [plain, limited] = [None, Some(600)].map(|states| {
         Check::new(&put).limits(Limits { states, ..Limits::default() }).run().unwrap()
     });
-    assert_ne!(plain.methods, limited.methods);
-    assert!(gaps_of(&plain, Property::NoLostWrite).eq(gaps_of(&limited, Property::NoLostWrite)));
+    assert_ne!(plain.method(Property::NoLostWrite), limited.method(Property::NoLostWrite));
+    assert!(
+        plain
+            .property(Property::NoLostWrite)
+            .unwrap()
+            .gaps()
+            .eq(limited.property(Property::NoLostWrite).unwrap().gaps())
+    );
 }
 
 #[test]

@@ -3,8 +3,8 @@
 //! the search has compared steps of the unmodified protocol code with the proved model.
 
 use crate::analyses::verdicts::scenario;
-use dynamo_models::check::internal::{Theorem, conclusions, searches, theorems_for, with_status};
 use dynamo_models::check::{Check, Status};
+use dynamo_models::check::{Theorem, theorems_for};
 use dynamo_models::scenario::{Expectation, Museum, Property, Scenario, Switch};
 use dynamo_models::search::Limits;
 
@@ -122,7 +122,7 @@ fn limited(check: Check<'_>, states: u64) -> Check<'_> {
 }
 
 fn theorem(check: Check<'_>, states: u64) -> Option<Theorem> {
-    let first = conclusions(&limited(check, states).run().unwrap()).remove(0);
+    let first = limited(check, states).run().unwrap().conclusions().remove(0);
     assert_eq!(first.status, Status::Inconclusive);
     first.theorem
 }
@@ -140,7 +140,7 @@ fn a_theorem_needs_compared_steps_of_the_shipped_code() {
 #[test]
 fn the_status_also_comes_during_a_search() {
     let (asked, mut calls) = (large(""), 0);
-    let check = with_status(Check::new(&asked), |known| calls += usize::from(known()[0].is_open));
+    let check = Check::new(&asked).with_status(|known| calls += usize::from(known()[0].is_open));
     let report = limited(check, 20_000).run().unwrap();
-    assert!(calls > searches(&report).len(), "{calls}");
+    assert!(calls > report.searches().len(), "{calls}");
 }

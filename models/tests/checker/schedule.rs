@@ -3,7 +3,7 @@
 
 use crate::named;
 use crate::scenario;
-use dynamo_models::check::internal::{as_test, conclusions, schedule, searches, with_status};
+use dynamo_models::check::schedule;
 use dynamo_models::check::{Check, Engine, Method, Report, Status, Verdict, refutes};
 use dynamo_models::scenario::{Batches, Property, Scenario};
 use dynamo_models::search::Limits;
@@ -25,11 +25,11 @@ fn up_to(states: u64) -> Limits {
 fn refuter(scenario: Scenario, property: Property) -> &'static str {
     let report = Check::new(&asking(scenario, property)).quick().run().unwrap();
     assert!(report.finding(property.name()).unwrap().trace.unwrap().refutes());
-    searches(&report).iter().find(|it| it.refuted == [property.name()]).unwrap().kind
+    report.searches().iter().find(|it| it.refuted == [property.name()]).unwrap().kind
 }
 
 fn states_of(report: &Report, kinds: &[&str]) -> u64 {
-    searches(report).iter().filter(|it| kinds.contains(&it.kind)).map(|it| it.states).sum()
+    report.searches().iter().filter(|it| kinds.contains(&it.kind)).map(|it| it.states).sum()
 }
 
 #[test]
@@ -42,11 +42,11 @@ fn a_proof_gets_more_states_than_the_other_searches() {
     assert_eq!(report.method(Property::NoLostWrite), Some(Method::Abstraction));
     // Ignore the searches that run after the abstraction has decided the property. They only widen
     // what the verdict covers, and take no states away from the abstraction.
-    let mut rivals = searches(&report).to_vec();
+    let mut rivals = report.searches().to_vec();
     rivals.truncate(rivals.iter().rposition(|it| it.kind == "abstraction").unwrap());
     rivals.retain(|it| it.kind != "abstraction");
     let others: u64 = rivals.iter().map(|it| it.states).sum();
-    assert!(others < states_of(&report, &["abstraction"]), "{:#?}", searches(&report));
+    assert!(others < states_of(&report, &["abstraction"]), "{:#?}", report.searches());
 }
 
 #[test]
@@ -57,8 +57,8 @@ fn a_hopeless_full_model_is_tried_once() {
     // Small batches keep the coarse form away from this change.
     let join = Scenario { batches: Batches::Small, ..join };
     let report = Check::new(&asking(join, Property::Regular)).limits(up_to(60_000)).run().unwrap();
-    assert!(searches(&report).iter().any(|it| it.delays == Some(1) && it.budget > Some(10_000)));
-    assert_eq!(searches(&report).iter().filter(|it| it.kind == "full").count(), 1);
+    assert!(report.searches().iter().any(|it| it.delays == Some(1) && it.budget > Some(10_000)));
+    assert_eq!(report.searches().iter().filter(|it| it.kind == "full").count(), 1);
 }
 
 #[test]
@@ -97,7 +97,7 @@ fn probes_spend_the_budget_and_starve_no_other_property() {
     let mut pinned = scenario("nodes = 5, n = 3, r = 2, w = 2", "put k@0 pw=all, get k@3", rest);
     pinned.expect = vec![(Property::NoLostWrite, None), (Property::AvailableWrites, None)];
     let report = crate::verdicts_only(&pinned).limits(up_to(50_000)).run().unwrap();
-    let first = &searches(&report)[0];
+    let first = &report.searches()[0];
     assert_eq!((first.end, first.states, Some(first.probes)), ("budget", 1, first.budget));
     assert_eq!(
         Vec::from_iter(report.findings().map(|it| it.status)),
@@ -109,7 +109,7 @@ fn probes_spend_the_budget_and_starve_no_other_property() {
 fn many_short_probes_spend_the_budget_too() {
     let report =
         Check::new(&asking(ordinary("slow-node"), Property::AvailableReads)).run().unwrap();
-    let first = &searches(&report)[0];
+    let first = &report.searches()[0];
     assert!(
         (first.states + 1..=first.states + first.probes).contains(&first.budget.unwrap()),
         "{first:?}"
@@ -138,22 +138,25 @@ fn a_hard_line_starves_no_other() {
     let split =
         scenario("nodes = 3, n = 3, r = 2, w = 2, quorum = 'strict', reap = 'on'", clients, rest);
     let mut told = Vec::new();
-    let check = with_status(Check::new(&split).progress(|it| it.unique < 100_000), |known| {
-        told = known().iter().filter(|it| it.words == "possible").map(|it| it.name).collect();
+    let check = Check::new(&split).progress(|it| it.unique < 100_000).with_status(|known| {
+        told =
+            known().iter().filter(|it| it.words == "possible").map(|it| it.name.clone()).collect();
     });
     let report = check.run().unwrap();
     assert_eq!(
-        Vec::from_iter(report.outcomes().iter().map(|it| it.name())),
+        Vec::from_iter(report.outcomes().iter().map(|it| it.word())),
         ["inconclusive", "possible"]
     );
     assert_eq!(told, ["c2.2 = stored"]);
-    assert!(searches(&report).iter().all(|it| it.asked != ["linearizable"]));
+    assert!(report.searches().iter().all(|it| it.asked != ["linearizable"]));
 
     let both = asking(split, Property::DurableF);
     let both = Scenario { f: 2, ..both };
     let check = Check::new(&both).engine(Engine::StaterightBfs).progress(|it| it.unique < 100_000);
     let report = check.run().unwrap();
-    let asked = Vec::from_iter(searches(&report).iter().filter_map(|it| it.asked.first().copied()));
+    let asked = Vec::from_iter(
+        report.searches().iter().filter_map(|it| it.asked.first().map(String::as_str)),
+    );
     assert!(asked.contains(&"durable-f") && asked.last() == Some(&"c1.2 = failed"), "{asked:?}");
 }
 
@@ -174,7 +177,7 @@ fn cart(rest: &str) -> Scenario {
 fn an_expected_verdict_changes_no_search() {
     let budgets = |scenario: &Scenario| {
         let report = Check::new(scenario).run().unwrap();
-        Vec::from_iter(searches(&report).iter().map(|it| (it.kind, it.budget)))
+        Vec::from_iter(report.searches().iter().map(|it| (it.kind, it.budget)))
     };
     let expecting = cart("expect.no-lost-write = 'holds'");
     assert_eq!(budgets(&expecting), budgets(&asking(cart(""), Property::NoLostWrite)));
@@ -185,7 +188,7 @@ fn the_first_search_leaves_a_part_of_the_limit() {
     let cart = asking(cart(""), Property::NoLostWrite);
     for limit in [1_000, 2_000, 3_000, 5_000, 20_000] {
         let report = Check::new(&cart).limits(up_to(limit)).run().unwrap();
-        assert!(searches(&report)[0].states < limit * 3 / 4, "{:?}", searches(&report));
+        assert!(report.searches()[0].states < limit * 3 / 4, "{:?}", report.searches());
         assert_eq!(report.method(Property::NoLostWrite), Some(Method::Abstraction), "{limit}");
     }
 }
@@ -208,9 +211,9 @@ fn the_last_put_refutes_what_the_whole_scenario_hides() {
     let lost =
         scenario("nodes = 6, n = 3, r = 2, w = 2", "get k; get k, put k", "faults.disk-losses = 1");
     let report = Check::new(&asking(lost, Property::Regular)).limits(up_to(100_000)).run().unwrap();
-    let search = searches(&report).iter().find(|search| search.refuted == ["regular"]).unwrap();
+    let search = report.searches().iter().find(|search| search.refuted == ["regular"]).unwrap();
     assert_eq!(search.row, "last-put");
-    let Verdict::Refuted(run) = &report.judgements[0].verdict else { panic!("{report}") };
+    let Some(run) = &report.properties()[0].actions() else { panic!("{report}") };
     assert!(refutes(&report.model, Property::Regular, run));
 }
 
@@ -223,9 +226,9 @@ fn the_search_for_other_owners_has_a_record_and_keeps_to_the_limit() {
         assert!(
             (1..limit).contains(&states_of(&report, &["other-owners"])),
             "{:?}",
-            searches(&report)
+            report.searches()
         );
-        assert_eq!(conclusions(&report)[0].placement.is_none(), fits);
+        assert_eq!(report.conclusions()[0].placement.is_none(), fits);
     }
 }
 
@@ -236,7 +239,7 @@ fn a_run_of_another_search_is_a_witness() {
         let never = "'c0.1 = timed-out, c0.2 = v1, c0.3 = none' = 'never'";
         let rest = format!("faults.crashes = 2\n[outcomes]\n{never}\n{other_line}");
         let report = Check::new(&scenario(cluster, "put k, get k, get k", &rest)).run().unwrap();
-        conclusions(&report).into_iter().find_map(|verdict| verdict.empty)
+        report.conclusions().into_iter().find_map(|verdict| verdict.empty)
     };
     assert_eq!(why_empty("'c0.1 = timed-out, c0.2 = v1, c0.3 = v1' = 'possible'"), None);
     assert!(why_empty("").unwrap().starts_with("an incomplete search has found no run"));
@@ -252,8 +255,8 @@ fn a_higher_bound_takes_the_place_of_a_distant_full_model() {
     let change = Scenario { batches: Batches::Small, ..change };
     let report =
         Check::new(&asking(change, Property::Regular)).limits(up_to(300_000)).run().unwrap();
-    assert_eq!(report.delays(Property::Regular), Some(3));
-    assert_eq!(searches(&report).iter().filter(|it| it.kind == "full").count(), 1);
+    assert_eq!(report.property(Property::Regular).unwrap().delays(), Some(3));
+    assert_eq!(report.searches().iter().filter(|it| it.kind == "full").count(), 1);
 }
 
 #[test]
@@ -265,12 +268,12 @@ fn a_bound_without_heartbeats_says_what_it_leaves_out() {
     );
     let reaping = asking(reaping, Property::NoLostWrite);
     let longer = Check::new(&reaping).limits(up_to(80_000)).run().unwrap();
-    let before = searches(&longer).iter().take_while(|it| it.kind != "heartbeats");
+    let before = longer.searches().iter().take_while(|it| it.kind != "heartbeats");
     let states: u64 = before.filter(|it| it.kind != "walks").map(|it| it.states).sum();
     let report = Check::new(&reaping).progress(|it| it.unique <= states).run().unwrap();
-    let cleared = &report.cleared(Property::NoLostWrite)[0];
-    assert_eq!(report.delays(Property::NoLostWrite), None);
-    assert!(cleared.delays_without_heartbeats >= Some(1), "{:#?}", searches(&report));
+    let cleared = &report.property(Property::NoLostWrite).unwrap().cleared()[0];
+    assert_eq!(report.property(Property::NoLostWrite).unwrap().delays(), None);
+    assert!(cleared.delays_without_heartbeats >= Some(1), "{:#?}", report.searches());
     assert!(cleared.to_string().ends_with("no node misses a heartbeat or checks its disk"));
 }
 
@@ -292,7 +295,9 @@ fn a_long_coarse_search_starves_no_refutation() {
 fn the_coarse_form_closes_the_gap_of_heartbeats_but_tests_do_not_use_it() {
     let split = scenario("nodes = 3, n = 3, r = 2, w = 2", "put k; get k", "faults.partitions = 1");
     let split = asking(split, Property::NoLostWrite);
-    for (check, is_coarse) in [(Check::new(&split), true), (as_test(Check::new(&split)), false)] {
+    for (check, is_coarse) in
+        [(Check::new(&split), true), (Check::new(&split).testing_the_protocol(), false)]
+    {
         let report = check.limits(up_to(40_000)).run().unwrap();
         assert_eq!(report.finding("no-lost-write").unwrap().status, Status::Holds);
         assert_eq!(states_of(&report, &["coarse"]) > 0, is_coarse);
@@ -309,8 +314,8 @@ fn a_quick_check_of_a_leave_ends_after_one_placement_of_each_kind() {
     let leave =
         scenario("nodes = 5, n = 3, r = 2, w = 2, quorum = 'strict'", "put k@0, get k@0", rest);
     let report = Check::new(&leave).quick().run().unwrap();
-    let opening = searches(&report).iter().filter(|search| search.row == "no-delay");
-    let bounded = Vec::from_iter(searches(&report).iter().filter(|it| it.delays == Some(1)));
+    let opening = report.searches().iter().filter(|search| search.row == "no-delay");
+    let bounded = Vec::from_iter(report.searches().iter().filter(|it| it.delays == Some(1)));
     assert!(opening.clone().count() > 20 && bounded.len() < 100);
     for first in opening {
         assert!(

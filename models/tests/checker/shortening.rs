@@ -1,7 +1,7 @@
 //! Tests that a reported counterexample has no unnecessary fault: without any one of its faults,
 //! the run no longer violates the property.
 
-use dynamo_models::analyses::generator::internal::Draw;
+use dynamo_models::analyses::generator::draws::Draw;
 use dynamo_models::analyses::generator::sample;
 use dynamo_models::check::{Check, Report, Verdict};
 use dynamo_models::cluster_model::{Action, ClusterModel};
@@ -31,15 +31,19 @@ fn violates(model: &ClusterModel, property: Property, actions: &[Action]) -> boo
 /// or any one retry of a suspected node, is removed. Returns the number of faults in the counterexample.
 fn needed_faults(report: &Report) -> usize {
     let model = report.model.clone().with_heartbeats();
-    let judgement = &report.judgements[0];
-    let Verdict::Refuted(run) = &judgement.verdict else { panic!("{report}") };
-    assert!(violates(&model, judgement.property, run), "{run:#?}");
+    let finding = &report.properties()[0];
+    let Some(run) = &finding.actions() else { panic!("{report}") };
+    assert!(violates(&model, finding.property().unwrap(), run), "{run:#?}");
     let faults = Vec::from_iter((0..run.len()).filter(|index| run[*index].is_fault()));
     let is_retry =
         |index: &usize| matches!(run[*index], Action::Fire { timer: Timer::Retry(_), .. });
     for index in (0..run.len()).filter(is_retry).chain(faults.iter().copied()) {
         let rest = [&run[..index], &run[index + 1..]].concat();
-        assert!(!violates(&model, judgement.property, &rest), "{} in {run:#?}", run[index]);
+        assert!(
+            !violates(&model, finding.property().unwrap(), &rest),
+            "{} in {run:#?}",
+            run[index]
+        );
     }
     faults.len()
 }

@@ -3,8 +3,7 @@
 //! property that cannot fail would prove nothing.
 
 use crate::{GOLDEN, SUITE, all_up_to, is_whole};
-use dynamo_models::check::internal::as_test;
-use dynamo_models::check::{Check, Judgement, Outcome, Report, Verdict};
+use dynamo_models::check::{Check, Finding, Outcome, Report, Verdict};
 use dynamo_models::cluster_model::Action;
 use dynamo_models::scenario::{Expectation, Mechanism, Property, Scenario, Tier};
 use dynamo_models::search::Exploration;
@@ -28,7 +27,7 @@ fn check_all(scenarios: &[(String, Scenario)]) -> Vec<Report> {
                     let index = next.fetch_add(1, Ordering::Relaxed);
                     scenarios.get(index).map(|scenario| (index, scenario))
                 } {
-                    let report = as_test(Check::new(scenario)).run();
+                    let report = Check::new(scenario).testing_the_protocol().run();
                     let report = report.unwrap_or_else(|error| panic!("{name}: {error}"));
                     reports.lock().expect("no panic").push((index, report));
                 }
@@ -49,12 +48,13 @@ fn the_default_suite_is_as_expected_to_the_last_count() {
     let (mut golden, mut unexpected) = (String::from(HEADER), Vec::new());
     for ((name, scenario), report) in scenarios.iter().zip(&reports) {
         assert!(!scenario.expect.is_empty());
-        let unforetold = |j: &&Judgement| j.expected.is_none();
-        assert!(!report.judgements.iter().any(|j| unforetold(&j)), "{name} foretells everything");
-        for Judgement { property, .. } in &report.judgements {
+        let unforetold = |j: &&Finding| j.expected().is_none();
+        assert!(!report.properties().iter().any(|j| unforetold(&j)), "{name} foretells everything");
+        for finding in report.properties() {
+            let property = &finding.name;
             unexpected.extend(
-                report
-                    .missing_premise(*property)
+                finding
+                    .missing_premise()
                     .filter(|why| !STILL_TESTS.iter().any(|it| why.contains(it)))
                     .map(|why| format!("{name}: {property} holds, but {why}")),
             );
@@ -66,9 +66,8 @@ fn the_default_suite_is_as_expected_to_the_last_count() {
         if report.outcome() != Outcome::AsExpected {
             unexpected.push(format!("{name}: {}", surprises(report).join("; ")));
         }
-        write!(golden, "{name}: {}", pass(report.main.as_ref())).expect("to memory");
-        writeln!(golden, " | {}{}", pass(report.history.as_ref()), steps(report))
-            .expect("to memory");
+        write!(golden, "{name}: {}", pass(report.main())).expect("to memory");
+        writeln!(golden, " | {}{}", pass(report.history()), steps(report)).expect("to memory");
     }
     let changes = Changes::between(GOLDEN, &golden);
     print!("{changes}");
@@ -84,8 +83,8 @@ fn the_default_suite_is_as_expected_to_the_last_count() {
 
 /// Describes how a report differs from what its scenario file expects.
 fn surprises(report: &Report) -> Vec<String> {
-    let verdicts = report.judgements.iter().filter(|it| it.outcome() != Outcome::AsExpected);
-    let verdicts = verdicts.map(|it| format!("{} {}", it.property, it.verdict.name()));
+    let verdicts = report.properties().iter().filter(|it| it.outcome() != Outcome::AsExpected);
+    let verdicts = verdicts.map(|it| format!("{} {}", it.property().unwrap(), it.word()));
     verdicts.chain(report.unreached().map(|it| format!("{it} is not reached"))).collect()
 }
 
@@ -99,10 +98,10 @@ fn pass(exploration: Option<&Exploration<Action>>) -> String {
 }
 
 fn steps(report: &Report) -> String {
-    let refuted = report.judgements.iter().filter_map(|j| match &j.verdict {
-        Verdict::Refuted(trace) => Some(format!("; {} {}", j.property, trace.len())),
-        _ => None,
-    });
+    let refuted = report
+        .properties()
+        .iter()
+        .filter_map(|one| Some(format!("; {} {}", one.name, one.actions()?.len())));
     refuted.collect()
 }
 

@@ -3,9 +3,8 @@
 
 use crate::analyses::verdicts::scenario;
 use crate::{SCENARIOS, named, suite_up_to, thinned};
-use dynamo_models::check::{Method, Outcome, Runs, Verdict, refutes};
+use dynamo_models::check::{Method, Outcome, Runs, Status, Verdict, refutes};
 use dynamo_models::cluster_model::hashed::fingerprint;
-use dynamo_models::cluster_model::internal::search_in_single_steps;
 use dynamo_models::cluster_model::{Bound, Bounded, ClusterModel, Violated};
 use dynamo_models::scenario::{Expectation, Museum, Property, Scenario, Subject};
 use dynamo_models::search::{Limits, Marks, Space};
@@ -88,7 +87,7 @@ fn joined_steps_hide_no_violation_of_convergence_or_safety() {
         let (asked, packed) = (Vec::from_iter(safety.chain([Property::Converges])), model.packed());
         for space in [0, 1].map(|delays| Bounded::new(&packed, Bound::Delays(delays))) {
             let joined = space.search(&asked, Limits::default(), &mut |_| true);
-            let single = search_in_single_steps(space, &asked);
+            let single = space.search_in_single_steps(&asked);
             for &property in &asked {
                 let run = joined.trace(property);
                 assert_eq!(run.is_some(), single.trace(property).is_some(), "{name}: {property}");
@@ -128,7 +127,7 @@ fn the_two_bounds_miss_only_wrong_answers_of_a_cluster_that_stands_still() {
         let refuted = scenario.expect.iter().filter(|it| it.1 == Some(Expectation::Refuted));
         known.extend(refuted.map(|it| (name.clone(), scenario.clone(), it.0)));
     }
-    known.retain(|(_, scenario, _)| scenario.delays().is_none());
+    known.retain(|(_, scenario, _)| scenario.search.delays.is_none());
     assert!(known.len() >= 200);
     known.retain(|(_, scenario, property)| {
         let model = model_for(scenario, Some(*property)).unwrap();
@@ -181,8 +180,8 @@ fn a_bounded_search_that_does_not_end_clears_nothing() {
     let limits = Limits { states: Some(3_000), ..Limits::default() };
     let report = crate::verdicts_only(&named("defaults-join")).limits(limits).run().unwrap();
     assert_eq!(report.outcome(), Outcome::Inconclusive);
-    for one in &report.judgements {
-        assert_eq!(one.verdict, Verdict::Inconclusive);
-        assert_eq!(report.cleared(one.property)[0].runs, Runs::None);
+    for one in report.properties() {
+        assert_eq!(one.status, Status::Inconclusive);
+        assert_eq!(report.property(one.property().unwrap()).unwrap().cleared()[0].runs, Runs::None);
     }
 }

@@ -1,6 +1,6 @@
 //! Tests that the model's clients keep all state that a later step may need.
 
-use dynamo_models::check::{Options, Outcome, check};
+use dynamo_models::check::{Check, Outcome};
 use dynamo_models::scenario::Scenario;
 
 /// A client keeps the context of its first get when its second get fails. Otherwise its next put
@@ -17,6 +17,6 @@ fn a_get_that_fails_leaves_the_context_of_the_one_before() {
         expect = { no-false-concurrency = "holds", bounded-siblings = "holds" }
     "#;
     let scenario = Scenario::parse(text, "test").unwrap_or_else(|error| panic!("{error}"));
-    let report = check(&scenario, &Options::default(), &mut |_| true).expect("a model");
-    assert_eq!(report.outcome(), Outcome::AsExpected, "{:?}", report.judgements);
+    let report = Check::new(&scenario).run().expect("a model");
+    assert_eq!(report.outcome(), Outcome::AsExpected, "{:?}", report.properties());
 }

@@ -2,7 +2,7 @@
 //! `available-reads`. The tests show how each can be refuted, and compare the engine with
 //! independent naive searches.
 
-use dynamo_models::check::{Options, Outcome, Verdict, check};
+use dynamo_models::check::{Check, Outcome, Status};
 use dynamo_models::clock::Instant;
 use dynamo_models::cluster_model::Phase::{Returned, Stored};
 use dynamo_models::cluster_model::hashed::fingerprint;
@@ -31,12 +31,9 @@ fn scenario(cluster: &str, scripts: &[&str], f: u8, faults: &str) -> Scenario {
 fn judged(scenario: &Scenario, property: Property) -> Option<usize> {
     let mut scenario = scenario.clone();
     scenario.expect = vec![(property, None)];
-    let report = check(&scenario, &Options::default(), &mut |_| true).expect("a model");
-    match &report.judgements[0].verdict {
-        Verdict::Holds => None,
-        Verdict::Refuted(trace) => Some(trace.len()),
-        Verdict::Inconclusive => panic!("there is no limit"),
-    }
+    let report = Check::new(&scenario).run().expect("a model");
+    assert_ne!(report.properties()[0].status, Status::Inconclusive);
+    report.properties()[0].actions().map(|run| run.len())
 }
 
 #[test]
@@ -152,14 +149,14 @@ fn under_a_limit_converges_is_open_and_what_was_refuted_is_not() {
         Limits { states: Some(500), ..Limits::default() },
         Limits { memory_bytes: Some(300_000), ..Limits::default() },
     ] {
-        let options = Options { reductions: Switch::Off, ..limits.into() };
-        let report = check(&scenario, &options, &mut |_| true).expect("a model");
-        let verdicts = report.judgements.iter().map(|j| j.verdict.name());
+        let report =
+            Check::new(&scenario).reductions(Switch::Off).limits(limits).run().expect("a model");
+        let verdicts = report.properties().iter().map(|j| j.word());
         assert_eq!(verdicts.collect::<Vec<_>>(), ["inconclusive", "refuted", "inconclusive"]);
         assert_eq!(report.outcome(), Outcome::Inconclusive);
     }
-    let report = check(&scenario, &Options::default(), &mut |_| true).expect("a model");
-    let verdicts = report.judgements.iter().map(|j| j.verdict.name());
+    let report = Check::new(&scenario).run().expect("a model");
+    let verdicts = report.properties().iter().map(|j| j.word());
     assert_eq!(verdicts.collect::<Vec<_>>(), ["refuted", "refuted", "holds"]);
 }
 

@@ -48,7 +48,7 @@ fn expiry_is_the_same_in_both_encodings_and_without_reductions() {
         let [ours, theirs, unreduced] =
             [&cluster, &actor, &whole].map(|it| Vec::from_iter(it.findings().map(|it| it.status)));
         assert!(ours == theirs && ours == unreduced, "{name}");
-        let expiries = cluster.main.unwrap().coverage.of(Kind::Expire as u8).steps;
+        let expiries = cluster.main().unwrap().coverage.of(Kind::Expire as u8).steps;
         assert!(expiries > 0, "nothing expires in {name}");
     }
 }

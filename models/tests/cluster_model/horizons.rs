@@ -47,7 +47,7 @@ impl Owner {
     fn page(&mut self, losses: u32, after: Option<&str>) -> String {
         let (disk, memory) = (self.node.store().clone(), self.node.memory());
         self.node = Node::recall(self.config.clone(), disk, &memory).unwrap();
-        let refill = RefillId { life: Incarnation(2), losses };
+        let refill = RefillId { life: Incarnation(2), only_gained: false, losses };
         let message = SameLayout::RefillAsk { refill, after: after.map(Key::from) }.into();
         let (view, ambient) = (self.node.view(), Ambient::default());
         let effects = self.node.handle(Input::Peer { from: NodeId(1), view, message, ambient });

@@ -5,7 +5,7 @@ use dynamo_models::check::Gap;
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::Scenario;
 use dynamo_protocol::door::{Ambient, Input};
-use dynamo_protocol::internal::forget_spent_origins;
+use dynamo_protocol::inspect::forget_spent_origins;
 use dynamo_protocol::message::{AnyLayout, Message};
 use dynamo_protocol::versions::{Epoch, Stamp};
 use rand::SeedableRng;

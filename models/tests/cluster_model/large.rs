@@ -4,8 +4,8 @@
 use crate::scenario;
 use crate::{is_thorough, is_whole};
 use dynamo_models::check::Status;
-use dynamo_models::scenario::internal::{Down, reduce, remarks};
 use dynamo_models::scenario::{Choice, Fault, Property, Scenario};
+use dynamo_models::scenario::{Down, reduce, remarks};
 use dynamo_models::search::Limits;
 use dynamo_models::trace::{Found, counterexample};
 use rand::seq::IndexedRandom as _;
@@ -47,7 +47,7 @@ fn drawn(seed: u64) -> Option<(Scenario, Scenario)> {
     let rest =
         format!("faults = {{ down={down}, {fault} }}\n{goal} = '?'\nsearch.keys = 'anywhere'");
     let whole = scenario(&cluster, clients, &rest);
-    let down = Vec::from_iter((0..7).filter(|it| Down::of(&whole.faults).names(u64::from(*it))));
+    let down = Vec::from_iter((0..7).filter(|it| whole.faults.down.names(u64::from(*it))));
     let mut smaller = whole.clone();
     reduce(&mut smaller, &down).ok()?;
     (smaller.cluster.nodes < whole.cluster.nodes).then_some((whole, smaller))

@@ -16,7 +16,7 @@ fn overwrites(faults: &str) -> Report {
 #[test]
 fn a_late_put_overwrites_two_later_ones() {
     let report = overwrites("late-puts = 'on'");
-    let run = report.outcomes()[0].finding.trace.clone().expect("it is possible");
+    let run = report.outcomes()[0].trace.clone().expect("it is possible");
     assert!(run.to_string().contains("a late put reaches n0: put k=v1"), "{run}");
     assert!(svg::diagram(&run).contains("late put"));
     assert_eq!(replay_on_core(&TraceFile::of(&run)).unwrap().last(), run.last());
@@ -25,7 +25,7 @@ fn a_late_put_overwrites_two_later_ones() {
 #[test]
 fn a_never_says_that_a_late_put_makes_it_possible() {
     let report = overwrites("lost-answers = 1");
-    assert_eq!(report.outcomes()[0].finding.status, Status::Unreachable);
+    assert_eq!(report.outcomes()[0].status, Status::Unreachable);
     assert!(report.to_string().contains("it is possible if a put arrives after"), "{report}");
 }
 

@@ -1,7 +1,7 @@
 //! Tests scenarios whose nodes start with stored copies (the field `past`). Properties are checked
 //! as if a real run had written those copies.
 
-use dynamo_models::check::{Judgement, Verdict};
+use dynamo_models::check::{Finding, Status, Verdict};
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::Limits;
@@ -31,8 +31,8 @@ fn with_past(steps: &str, writes: &str, faults: &str) -> Scenario {
 fn verdicts(scenario: &Scenario) -> Vec<(Property, bool)> {
     let report = crate::verdicts_only(scenario).run().expect("a cluster");
     assert_eq!(report.limited_by(), None);
-    let holds = |it: &Judgement| (it.property, matches!(it.verdict, Verdict::Holds));
-    report.judgements.iter().map(holds).collect()
+    let holds = |it: &Finding| (it.property().unwrap(), matches!(it.status, Status::Holds));
+    report.properties().iter().map(holds).collect()
 }
 
 #[test]

@@ -3,9 +3,7 @@
 
 use crate::analyses::verdicts::scenario;
 use dynamo_models::analyses::promises::zones::answers;
-use dynamo_models::check::{
-    Check, Encoding, Engine, Options, Outcome, Report, Status, Verdict, check,
-};
+use dynamo_models::check::{Check, Encoding, Engine, Outcome, Report, Status, Verdict};
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::cluster_model::placements::Placements;
 use dynamo_models::scenario::{Property, Scenario};
@@ -16,7 +14,7 @@ use rand_xoshiro::Xoshiro256PlusPlus as Rng;
 use std::collections::BTreeMap;
 
 fn checked(scenario: &Scenario) -> Report {
-    check(scenario, &Options::default(), &mut |_| true).expect("a cluster")
+    Check::new(scenario).run().expect("a cluster")
 }
 
 /// Builds a scenario with N=4 on five nodes in two zones. Some keys have three copies in zone a.
@@ -33,12 +31,13 @@ fn the_order_of_the_nodes_does_not_hide_a_bad_placement() {
         let depth_first = Check::new(&scenario).engine(Engine::DynamoDfs).run().unwrap();
         for report in [checked(&scenario), depth_first] {
             assert_eq!(report.outcome(), Outcome::AsExpected, "{zones}");
-            for judgement in &report.judgements {
-                let (property, model) = (judgement.property, report.model_of(judgement.property));
+            for finding in report.properties() {
+                let (property, model) =
+                    (finding.property().unwrap(), report.model_of(finding.property().unwrap()));
                 let placement = model.placement().expect("zones");
                 let (owners, _) = placement.split_once(", then").expect("a node that is no owner");
                 assert_eq!(owners.matches("(a)").count(), 3, "{placement}");
-                let Verdict::Refuted(run) = &judgement.verdict else { panic!("{property}") };
+                let Some(run) = &finding.actions() else { panic!("{property}") };
                 let file = TraceFile::of(&Trace::new(&model, Some(property), run));
                 replay_on_core(&file).expect("the trace replays");
                 let found =
@@ -60,7 +59,7 @@ fn a_limit_before_the_last_placement_leaves_the_verdict_open() {
     let first = checked(&with_key(&scenario, &lists(&scenario)[0])).unique();
     assert!(first < whole.unique(), "{}", whole.bounds());
     let limits = Limits { states: Some(first + 1), ..Limits::default() };
-    let limited = check(&scenario, &limits.into(), &mut |_| true).expect("a cluster");
+    let limited = Check::new(&scenario).limits(limits).run().expect("a cluster");
     assert_eq!(limited.outcome(), Outcome::Inconclusive);
 }
 
@@ -99,10 +98,10 @@ fn placements_that_are_left_out_change_no_verdict() {
         scenario.expect = asked.map(|property| (property, None)).into();
         let each = lists(&scenario).into_iter().map(|key| checked(&with_key(&scenario, &key)));
         let each: Vec<Report> = each.collect();
-        for (place, judgement) in checked(&scenario).judgements.iter().enumerate() {
-            let holds = |report: &Report| report.judgements[place].verdict == Verdict::Holds;
-            let about = format!("{cluster}: {}", judgement.property);
-            assert_eq!(judgement.verdict == Verdict::Holds, each.iter().all(holds), "{about}");
+        for (place, finding) in checked(&scenario).properties().iter().enumerate() {
+            let holds = |report: &Report| report.properties()[place].status == Status::Holds;
+            let about = format!("{cluster}: {}", finding.property().unwrap());
+            assert_eq!(finding.status == Status::Holds, each.iter().all(holds), "{about}");
             depend += usize::from(each.iter().any(holds) && !each.iter().all(holds));
         }
     }
@@ -140,7 +139,7 @@ fn the_name_of_a_key_decides_no_verdict_of_a_change() {
         assert!(run.model.placement().unwrap().ends_with(" on n0 -> n1"));
         replay_on_core(&TraceFile::of(&run)).expect("the trace replays");
         let pinned = checked(&faulty_join(key, "keys='pinned'"));
-        if pinned.judgements[0].verdict == Verdict::Holds {
+        if pinned.properties()[0].status == Status::Holds {
             assert_eq!(pinned.why_empty(Property::Regular).unwrap(), "no key moves in the change");
             staying += 1;
         }
@@ -202,7 +201,7 @@ fn any_two_keys_can_share_an_owner_or_move_together() {
             (2, format!("put {a}@0,put {b}@0"), moved),
         ] {
             let scenario = scenario("", &format!("nodes={nodes} n=1 r=1 w=1"), &steps, rest);
-            let run = checked(&scenario).outcomes()[0].finding.trace.clone().expect(&steps);
+            let run = checked(&scenario).outcomes()[0].trace.clone().expect(&steps);
             replay_on_core(&TraceFile::of(&run)).expect("the trace replays");
         }
     }
@@ -217,7 +216,7 @@ fn with_too_many_placements_no_list_is_complete() {
         let scenario = scenario("", "nodes=4 n=1 r=1 w=1 partitions=8", steps, "");
         let list = Check::new(&scenario).outcomes().unwrap();
         assert_eq!(list.is_complete, is_complete);
-        assert!(list.search.report.bounds().contains(bounds), "{}", list.search.report.bounds());
+        assert!(list.report.bounds().contains(bounds), "{}", list.report.bounds());
     }
 }
 
@@ -244,7 +243,7 @@ fn with_two_keys(rng: &mut Rng) -> Scenario {
 #[test]
 fn no_verdict_depends_on_names_on_the_order_of_clients_or_on_other_properties() {
     let verdicts =
-        |it: &Scenario| Vec::from_iter(checked(it).judgements.iter().map(|it| it.verdict.name()));
+        |it: &Scenario| Vec::from_iter(checked(it).properties().iter().map(|it| it.word()));
     let mut depend = 0;
     for seed in crate::thinned(0..24) {
         let rng = &mut Rng::seed_from_u64(seed);

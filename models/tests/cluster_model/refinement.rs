@@ -3,7 +3,7 @@
 
 use crate::{GOLDEN, sampled, suite_up_to};
 use dynamo_models::check::{Check, Encoding, Outcome, Outside, Refinement, Status};
-use dynamo_models::cluster_model::internal::uncompared;
+use dynamo_models::cluster_model::uncompared;
 use dynamo_models::scenario::{Museum, Property, Scenario};
 use dynamo_protocol::door::{Effect, Input, Note, Timer};
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId};

@@ -1,7 +1,7 @@
 //! Tests scenarios that have a setup: fixed steps that come before the search. Every trace must
 //! begin with these steps, and must replay on the protocol core.
 
-use dynamo_models::check::{Options, check};
+use dynamo_models::check::Check;
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::{Property, Scenario, SetupStep};
 use dynamo_models::search::Limits;
@@ -42,8 +42,7 @@ fn a_setup_is_printed_as_it_is_read_and_named_with_the_verdict() {
     assert_eq!(Scenario::parse(&scenario.to_toml(), "its text"), Ok(scenario.clone()));
     assert_ne!(scenario.content_hash(), with_setup("").content_hash());
     let limits = Limits { states: Some(10), ..Limits::default() };
-    let report =
-        check(&scenario, &Options::from(limits), &mut |_| true).expect("it can be checked");
+    let report = Check::new(&scenario).limits(limits).run().expect("it can be checked");
     let steps = setup.replace('"', "");
     assert!(report.bounds().ends_with(&format!("after a fixed setup ({steps})")));
 }

@@ -2,7 +2,7 @@
 //! search. Also tests that a damaged checkpoint, or one of a different search, is refused.
 
 use crate::named;
-use dynamo_models::check::{Options, Outcome, check};
+use dynamo_models::check::{Check, Outcome};
 use dynamo_models::clock::Instant;
 use dynamo_models::cluster_model::{Action, ClusterModel, Violated};
 use dynamo_models::scenario::{Property, Scenario};
@@ -113,15 +113,15 @@ fn whoever_is_interrupted_again_and_again_finds_the_same() {
 fn a_higher_limit_goes_on_where_a_lower_one_ended() {
     let scenario = named("plans-race");
     let folder = TempDir::new().expect("a folder");
-    let how = |states| {
+    let saved = folder.path().join("new").join("folder");
+    let resume = |states| {
         let limits = Limits { states, ..Limits::default() };
-        let checkpoints = Some(folder.path().join("new").join("folder"));
-        Options { checkpoints, ..Options::from(limits) }
+        Check::new(&scenario).checkpoints(&saved).limits(limits).run().expect("a cluster")
     };
-    let whole = check(&scenario, &Options::default(), &mut |_| true).expect("a cluster");
+    let whole = Check::new(&scenario).run().expect("a cluster");
     let mut before = 0;
     for states in [100, 500, 2_000] {
-        let by = |states| check(&scenario, &how(Some(states)), &mut |_| true).expect("a cluster");
+        let by = |states| resume(Some(states));
         let report = by(states);
         assert_eq!(report.outcome(), Outcome::Inconclusive);
         assert!(report.unique() >= states && report.unique() > before);
@@ -130,7 +130,7 @@ fn a_higher_limit_goes_on_where_a_lower_one_ended() {
         assert_eq!(by(states).unique(), before);
         assert_eq!(by(states).outcome(), Outcome::Inconclusive);
     }
-    let report = check(&scenario, &how(None), &mut |_| true).expect("a cluster");
+    let report = resume(None);
     assert_eq!(report.unique(), whole.unique());
     assert_eq!(report.outcome(), Outcome::AsExpected);
 }

@@ -3,7 +3,7 @@
 
 use crate::exact::explore_exactly;
 use dynamo_engine as engine;
-use dynamo_models::check::{Verdict, check};
+use dynamo_models::check::{Check, Status, Verdict};
 use dynamo_models::cluster_model::{ClusterModel, Violated};
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::{self, Limits, Marks, Progress, Space, Stopped};
@@ -236,11 +236,11 @@ fn a_limit_is_never_a_pass() {
         Limits { memory_bytes: Some(100_000), ..none },
         Limits { time: Some(Duration::ZERO), ..none },
     ] {
-        let report = check(&scenario, &limits.into(), &mut |_| true).expect("a model");
-        for judgement in &report.judgements {
-            assert_ne!(judgement.verdict, Verdict::Holds, "{}", judgement.property);
+        let report = Check::new(&scenario).limits(limits).run().expect("a model");
+        for finding in report.properties() {
+            assert_ne!(finding.status, Status::Holds, "{}", finding.property().unwrap());
         }
-        let open = report.judgements.iter().filter(|j| j.verdict == Verdict::Inconclusive);
+        let open = report.properties().iter().filter(|j| j.status == Status::Inconclusive);
         assert!(open.count() > 0);
     }
 }

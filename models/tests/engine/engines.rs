@@ -3,7 +3,7 @@
 //! occur. Other tests here check the coverage counts and the limits of our engines.
 
 use crate::{enough, suite_up_to, thinned};
-use dynamo_models::check::{Check, Engine, Verdict, can_judge_depth_first};
+use dynamo_models::check::{Check, Engine, Status, Verdict, can_judge_depth_first};
 use dynamo_models::cluster_model::{Action, ClusterModel, Kind};
 use dynamo_models::scenario::{Fault, Property, Scenario};
 use dynamo_models::search::{self, Exploration, Known, Limits, Space};
@@ -168,14 +168,14 @@ fn a_limit_ends_depth_first_too() {
             .run();
         let report = report.expect("a model");
         assert_eq!(report.limited_by(), Some(reason));
-        assert!(report.judgements.iter().all(|j| j.verdict != Verdict::Holds), "{reason}");
-        assert!(report.judgements.iter().all(|j| j.property != Property::Converges));
+        assert!(report.properties().iter().all(|j| j.status != Status::Holds), "{reason}");
+        assert!(report.properties().iter().all(|j| j.property().unwrap() != Property::Converges));
     }
 }
 
 mod stateright {
     use super::*;
-    use dynamo_models::check::{CheckError, Judgement, Report};
+    use dynamo_models::check::{CheckError, Finding, Report};
     use dynamo_models::stateright::{Order, can_judge, run};
 
     fn check_by(
@@ -192,8 +192,8 @@ mod stateright {
     }
 
     /// Returns the names of the property and of its verdict, without the trace.
-    fn name(judgement: &Judgement) -> (String, &'static str) {
-        (judgement.property.to_string(), judgement.verdict.name())
+    fn name(finding: &Finding) -> (String, &'static str) {
+        (finding.property().unwrap().to_string(), finding.word())
     }
 
     const ORDERS: [Order; 2] = [Order::BreadthFirst, Order::DepthFirst];
@@ -231,28 +231,33 @@ mod stateright {
             suite_up_to(SMALL).into_iter().filter(|(name, _)| is_small(name))
         {
             let ours = crate::verdicts_only(&question).run().expect("a model");
-            if ours.history.as_ref().is_some_and(|pass| pass.progress.unique >= SMALL) {
+            if ours.history().is_some_and(|pass| pass.progress.unique >= SMALL) {
                 continue;
             }
             for order in ORDERS {
                 let what = format!("{scenario} by {order:?}");
                 let theirs = check_by(&question, order, Limits::default(), true);
                 let theirs = theirs.unwrap_or_else(|error| panic!("{what}: {error}"));
-                let asked = |j: &&Judgement| can_judge(j.property);
-                let judged: Vec<_> = ours.judgements.iter().filter(asked).collect();
+                let asked = |j: &&Finding| can_judge(j.property().unwrap());
+                let judged: Vec<_> = ours.properties().iter().filter(asked).collect();
                 let names: Vec<_> = judged.iter().map(|j| name(j)).collect();
-                assert_eq!(theirs.judgements.iter().map(name).collect::<Vec<_>>(), names, "{what}");
-                for (ours, judgement) in judged.into_iter().zip(&theirs.judgements) {
-                    let (Verdict::Refuted(short), Verdict::Refuted(trace)) =
-                        (&ours.verdict, &judgement.verdict)
-                    else {
+                assert_eq!(
+                    theirs.properties().iter().map(name).collect::<Vec<_>>(),
+                    names,
+                    "{what}"
+                );
+                for (ours, finding) in judged.into_iter().zip(theirs.properties()) {
+                    let (Some(short), Some(trace)) = (ours.actions(), finding.actions()) else {
                         held += 1;
                         continue;
                     };
-                    let model = theirs.model_of(judgement.property);
+                    let model = theirs.model_of(finding.property().unwrap());
                     let step = |state, action: &Action| model.step(&state, action);
                     let end = trace.iter().fold(model.initial(), step);
-                    assert!(end.violated.has(judgement.property), "{what}: it leads elsewhere");
+                    assert!(
+                        end.violated.has(finding.property().unwrap()),
+                        "{what}: it leads elsewhere"
+                    );
                     assert!(trace.len() >= short.len(), "{what}: ours is not the shortest");
                     refuted += 1;
                     longer += usize::from(trace.len() > short.len());
@@ -278,7 +283,7 @@ mod stateright {
             for (limits, reason) in limits {
                 let report = check_by(&scenario, order, limits, true).expect("a model");
                 assert_eq!(report.limited_by(), Some(reason));
-                assert!(report.judgements.iter().all(|j| j.verdict != Verdict::Holds));
+                assert!(report.properties().iter().all(|j| j.status != Status::Holds));
             }
             let report = check_by(&scenario, order, none, false).expect("a model");
             assert_eq!(report.limited_by(), Some("an interruption"));
@@ -295,8 +300,11 @@ mod stateright {
         let file = format!("{}/scenarios/quorums/available-322.toml", models!());
         let scenario = Scenario::load(file).unwrap_or_else(|error| panic!("{error}"));
         let report = check_by(&scenario, ORDERS[1], Limits::default(), true);
-        let judged = report.expect("a model").judgements;
-        assert_eq!(judged.iter().map(|j| j.property).collect::<Vec<_>>(), [Property::NoLostWrite]);
+        let judged = report.expect("a model").properties().to_vec();
+        assert_eq!(
+            judged.iter().map(|j| j.property().unwrap()).collect::<Vec<_>>(),
+            [Property::NoLostWrite]
+        );
         assert!(scenario.expect.len() > 1);
     }
 }

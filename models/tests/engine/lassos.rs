@@ -3,7 +3,7 @@
 
 use crate::named;
 use dynamo_engine as engine;
-use dynamo_models::check::{Options, Verdict, check};
+use dynamo_models::check::{Check, Status};
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::Property;
 use dynamo_models::search::{self, Duty, Goal, Limits, Marks, Space, Spill};
@@ -205,9 +205,10 @@ fn a_run_that_ends_apart_has_a_point_of_no_return_and_replays_from_there() {
 #[test]
 fn the_final_read_counts_only_without_anti_entropy() {
     let fairness = |name| {
-        let report = check(&named(name), &Options::default(), &mut |_| true).expect("a model");
-        let converges = report.judgements.iter().find(|it| it.property == Property::Converges);
-        assert_eq!(converges.map(|it| &it.verdict), Some(&Verdict::Holds));
+        let report = Check::new(&named(name)).run().expect("a model");
+        let converges =
+            report.properties().iter().find(|it| it.property().unwrap() == Property::Converges);
+        assert_eq!(converges.map(|it| it.status), Some(Status::Holds));
         report.fairness().expect("it is stated")
     };
     assert!(fairness("converges-no-faults").contains("the final read"));

@@ -2,7 +2,7 @@
 //! workers and after any interruption.
 
 use crate::{sampled, suite_up_to};
-use dynamo_models::check::{Check, Options, check};
+use dynamo_models::check::Check;
 use dynamo_models::cluster_model::Violated;
 use dynamo_models::scenario::Property;
 use dynamo_models::search::{
@@ -33,9 +33,9 @@ fn by(threads: usize) -> Limits {
 fn scenarios_have_the_same_result_on_disk() {
     let (folder, mut refuted) = (tempfile::tempdir().unwrap(), 0);
     for (index, (name, scenario)) in sampled(suite_up_to(3_000), 5).enumerate() {
-        let how = Options::from(by(1 + index % 4));
-        let in_memory = check(&scenario, &how, &mut |_| true).unwrap();
-        let on_disk = Check::new(&scenario).options(&how).on_disk(folder.path()).run().unwrap();
+        let check = || Check::new(&scenario).limits(by(1 + index % 4));
+        let in_memory = check().run().unwrap();
+        let on_disk = check().on_disk(folder.path()).run().unwrap();
         let [ours, theirs] =
             [&on_disk, &in_memory].map(|it| Vec::from_iter(it.passes().map(result)));
         assert_eq!(ours, theirs, "{name}");

@@ -1,6 +1,6 @@
 //! Draws small scenarios with varied settings, faults and goals.
 
-use dynamo_fixtures::sample::internal::Draft;
+use dynamo_fixtures::sample::draft::Draft;
 use dynamo_models::scenario::Scenario;
 
 const FAULTS: &str = "crashes=0 crashes=1 crashes=1,lasting='on' crashes=1,restored-disks='on' \

@@ -3,7 +3,7 @@
 use super::fields::{Checked, list, word};
 use super::run::{Nodes, Run};
 use dynamo_models::cluster_model::Action;
-use dynamo_models::scenario::internal::Down;
+use dynamo_models::scenario::Down;
 use dynamo_models::trace::{Event, Step, model_for};
 use dynamo_protocol::ids::NodeId;
 use serde_json::{Value, json};
@@ -50,7 +50,7 @@ pub(super) fn fault(run: &Run, fact: &Value) -> Checked {
 }
 
 fn down_from_the_start(run: &Run) -> Nodes {
-    Down::of(&run.trace.model.scenario().faults).nodes().map(NodeId).collect()
+    run.trace.model.scenario().faults.down.nodes().map(NodeId).collect()
 }
 
 pub(super) fn down(run: &Run, fact: &Value) -> Checked {

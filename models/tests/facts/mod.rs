@@ -29,7 +29,6 @@ mod writes;
 use crate::{all_up_to, analyses::museum, enough, thinned};
 use dynamo_fixtures::sample::is_thorough;
 use dynamo_models::check::Check;
-use dynamo_models::check::internal::{conclusions, with_other_owners};
 use dynamo_models::scenario::{Expectation, Property, Scenario};
 use dynamo_models::search::Limits;
 use fields::{Checked, word};
@@ -58,10 +57,10 @@ impl Cause {
 /// the check finds.
 fn causes(name: &str, scenario: &Scenario, states: u64) -> Vec<Cause> {
     let limits = Limits { states: Some(states), threads: NonZero::new(1), ..Limits::default() };
-    let Ok(report) = with_other_owners(Check::new(scenario), false).limits(limits).run() else {
+    let Ok(report) = Check::new(scenario).with_other_owners(false).limits(limits).run() else {
         return Vec::new();
     };
-    let explained = conclusions(&report).into_iter().filter_map(|it| {
+    let explained = report.conclusions().into_iter().filter_map(|it| {
         let (json, mut trace) = (it.explanation()?.json(), it.run?);
         if trace.property.is_some_and(Property::is_about_convergence) && trace.lasso().is_none() {
             trace = trace.continued_to_lasso();

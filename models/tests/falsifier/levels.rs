@@ -3,7 +3,7 @@
 
 use super::limits;
 use dynamo_models::analyses::promises::levels::{Question, in_zones, of_owners};
-use dynamo_models::check::{Verdict, check};
+use dynamo_models::check::{Check, Status};
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_protocol::quorum::level::Count;
@@ -21,10 +21,10 @@ fn scenario(cluster: &str, steps: &[String], faults: &str) -> Scenario {
 
 fn holds(property: Property, mut scenario: Scenario) -> bool {
     scenario.expect = vec![(property, None)];
-    let report = check(&scenario, &limits(300_000).into(), &mut |_| true).expect("a cluster");
-    let verdict = &report.judgements[0].verdict;
-    assert_ne!(*verdict, Verdict::Inconclusive, "{}", scenario.to_toml());
-    *verdict == Verdict::Holds
+    let report = Check::new(&scenario).limits(limits(300_000)).run().expect("a cluster");
+    let verdict = report.properties()[0].status;
+    assert_ne!(verdict, Status::Inconclusive, "{}", scenario.to_toml());
+    verdict == Status::Holds
 }
 
 /// Returns the sequences of client requests that test `question`, one for each choice of

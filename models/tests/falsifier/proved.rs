@@ -4,9 +4,9 @@
 use super::draw::{self, Claim, Rng, one_of};
 use super::{Outcome, outcome, seeds};
 use dynamo_models::analyses::promises::{Promise, Terms, proved};
-use dynamo_models::check::internal::theorems_for;
+use dynamo_models::check::theorems_for;
 use dynamo_models::scenario::{
-    Cluster, Durability, Fault, FaultCounts, FaultMode, Faults, Quorum, Settings, Versioning,
+    Cluster, Durability, Fault, FaultCounts, Faults, Quorum, Settings, Versioning,
 };
 use dynamo_protocol::policy::Policy;
 use rand::{RngExt as _, SeedableRng as _};
@@ -70,7 +70,7 @@ fn no_scenario_that_diverges_has_a_theorem() {
         let first = one_of(rng, &[Fault::Crash, Fault::Drop, Fault::DiskLoss]);
         let mut faults = Faults::of([(first, 1), (one_of(rng, Fault::ALL), 1)]);
         if rng.random_bool(0.2) {
-            faults.turn_on(FaultMode::DiskCheck);
+            faults.disk_check = true;
         } else {
             faults.restored_disks = rng.random_bool(0.2);
         }

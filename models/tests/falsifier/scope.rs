@@ -22,7 +22,7 @@ fn add(feature: &str, scenario: &mut Scenario, allowed: Faults, rng: &mut Rng) -
         let silence = one_of(rng, &[Fault::Partition, Fault::Drop, Fault::Timeout]);
         scenario.faults.budgets =
             [Fault::Crash, silence].map(|it| (it, allowed[it].min(1))).into_iter().collect();
-        (scenario.faults.restored_disks, scenario.faults.unnoticed) = (true, rng.random_bool(0.5));
+        (scenario.faults.restored_disks, scenario.faults.disk_check) = (true, rng.random_bool(0.5));
         return scenario.faults[Fault::Crash] > 0;
     }
     let cluster = scenario.cluster;

@@ -5,7 +5,7 @@ use super::draw::{self, Rng};
 use super::limits;
 use crate::sampled;
 use dynamo_models::analyses::promises::zones::answers;
-use dynamo_models::check::{Verdict, check};
+use dynamo_models::check::{Check, Status, Verdict};
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::{Durability, Faults, Op, ReadRepair, Scenario, Step};
 use rand::SeedableRng as _;
@@ -29,10 +29,10 @@ fn counting_copies_gives_the_verdicts_of_a_check() {
         let model = ClusterModel::new(&scenario).expect("a cluster");
         let said = answers(&cluster, model.config().founding().expect("a layout").current());
         scenario.expect = said.iter().map(|answer| (answer.property, None)).collect();
-        let report = check(&scenario, &limits(200_000).into(), &mut |_| true).expect("a cluster");
-        for (said, found) in said.iter().zip(&report.judgements) {
-            let holds = found.verdict == Verdict::Holds;
-            if found.verdict != Verdict::Inconclusive {
+        let report = Check::new(&scenario).limits(limits(200_000)).run().expect("a cluster");
+        for (said, found) in said.iter().zip(report.properties()) {
+            let holds = found.status == Status::Holds;
+            if found.status != Status::Inconclusive {
                 assert_eq!(said.broken_by.is_none(), holds, "{said:?}\n{}", scenario.to_toml());
                 *(if holds { &mut held } else { &mut broken }) += 1;
             }

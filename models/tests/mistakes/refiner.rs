@@ -6,8 +6,8 @@
 //! This program is compiled in the copy of the workspace that contains the mistakes, as an example
 //! of `dynamo-models`. The variable `DYNAMO_MISTAKE` selects the mistake.
 
-use dynamo_models::check::{Check, Refinement, internal::with_other_owners};
-use dynamo_models::cluster_model::internal::uncompared;
+use dynamo_models::check::{Check, Refinement};
+use dynamo_models::cluster_model::uncompared;
 use dynamo_models::search::Limits;
 use dynamo_models::scenario::{Property, Scenario, Tier};
 use std::num::NonZero;
@@ -28,7 +28,7 @@ fn main() -> ExitCode {
         (scenario.expect, scenario.reaches) = (vec![(Property::Refines, None)], Vec::new());
         // Skip the scenario if the planted bug prevents its setup steps. That error does not show
         // that a node deviates from the proved model.
-        let check = with_other_owners(Check::new(&scenario), false);
+        let check = Check::new(&scenario).with_other_owners(false);
         let Ok(report) = check.limits(limits).run() else { continue };
         if report.refinement() == Refinement::Refuted {
             let trace = report.finding("refines").and_then(|finding| finding.trace);

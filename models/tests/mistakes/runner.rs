@@ -18,13 +18,12 @@
 //! - `DYNAMO_WITHOUT` lists kinds of generated scenarios to skip.
 
 use dynamo_models::application::{Application, Store};
-use dynamo_models::check::internal::{as_test, with_other_owners};
 use dynamo_models::check::{Check, Outcome, Report, Verdict};
-use dynamo_models::cluster_model::internal::{KnownGossip, RealPuts, coarse, coarse_form, model_like};
+use dynamo_models::cluster_model::{KnownGossip, RealPuts, coarse, coarse_form, model_like};
 use dynamo_models::cluster_model::placements::Placements;
 use dynamo_models::cluster_model::{Abstraction, ClusterModel};
 use dynamo_models::search::{Exhaust as _, Limits, Threads};
-use dynamo_models::analyses::generator::internal::draws;
+use dynamo_models::analyses::generator::draws::draws;
 use dynamo_models::scenario::{Property, Scenario, Tier};
 use dynamo_models::trace::{Trace, text::text};
 use std::collections::BTreeMap;
@@ -65,9 +64,9 @@ fn main() -> ExitCode {
         if only == "own" {
             // Save time by not repeating the check with other owners of the key. That could change
             // only a verdict's caveat, not the verdict.
-            check = with_other_owners(check, false);
+            check = check.with_other_owners(false);
         } else if !tells {
-            check = as_test(check);
+            check = check.testing_the_protocol();
         }
         let Ok(report) = check.run() else { return Some((name.clone(), vec![STUCK.into()])) };
         println!("{name}: {} states", report.unique());
@@ -122,10 +121,10 @@ fn correct_application() -> Report {
 /// Returns the unexpected results in `report`. If `DYNAMO_PROPERTY` is set, only a refutation of
 /// that property counts.
 fn wrong(report: &Report) -> Vec<String> {
-    let different = report.judgements.iter().filter(|j| j.outcome() == Outcome::Different);
-    let verdicts = different.map(|j| format!("{}: {}", j.property, j.verdict.name()));
+    let different = report.properties().iter().filter(|j| j.outcome() == Outcome::Different);
+    let verdicts = different.map(|j| format!("{}: {}", j.property().unwrap(), j.word()));
     let lines = report.outcomes().iter().filter(|it| it.outcome() == Outcome::Different);
-    let verdicts = verdicts.chain(lines.map(|it| format!("{}: {}", it.claim.name, it.name())));
+    let verdicts = verdicts.chain(lines.map(|it| format!("{}: {}", it.name, it.word())));
     let unreached = report.unreached().map(|it| format!("{} is not reached", it.name()));
     let wanted = std::env::var("DYNAMO_PROPERTY").map(|name| format!("{name}: refuted"));
     let counts = |wrong: &String| {
@@ -139,10 +138,10 @@ fn tell(report: &Report) {
     println!("{report}\nno abstraction: {:?}", report.no_abstraction);
     tell_coarse(report);
     println!("{}", text(&Trace::new(&report.model, None, &[])));
-    for different in report.judgements.iter().filter(|j| j.outcome() == Outcome::Different) {
-        if let Verdict::Refuted(actions) = &different.verdict {
-            let model = report.model_of(different.property);
-            println!("{}", text(&Trace::new(&model, Some(different.property), actions)));
+    for different in report.properties().iter().filter(|j| j.outcome() == Outcome::Different) {
+        if let Some(actions) = &different.actions() {
+            let model = report.model_of(different.property().unwrap());
+            println!("{}", text(&Trace::new(&model, Some(different.property().unwrap()), actions)));
         }
     }
 }

@@ -5,7 +5,7 @@
 //! This program is compiled in the copy of the workspace that contains the mistakes, as an example
 //! of `dynamo-simulator`. The variable `DYNAMO_MISTAKE` selects the mistake.
 
-use dynamo_simulator::{Procedure, Refine, Seeds, Setup, Shard, Simulation};
+use dynamo_simulator::{Procedure, Refine, Seeds, Simulation, Shard, };
 use std::num::NonZeroUsize;
 use std::path::Path;
 use std::process::ExitCode;
@@ -31,12 +31,12 @@ fn main() -> ExitCode {
     let changes = moving.changes.as_mut().expect("it has changes");
     (changes.spares, changes.procedures) = (4, vec![Procedure::MoveFounder, Procedure::MoveAll]);
     let (quick, slow) = (["large.toml", "lossy.toml", "faults.toml"].map(read), [moving, read("many-keys.toml")]);
-    let backlog: Setup = toml::from_str(BACKLOG).expect("it is a setup");
+    let backlog: Simulation = toml::from_str(BACKLOG).expect("it is a setup");
     let reaping = [read("reaping.toml"), backlog.into()];
     let mut first_deviation = None;
     for seed in 0..SEEDS {
         for simulation in quick.iter().chain(slow.iter().chain(&reaping).filter(|_| seed < SLOW_SEEDS)) {
-            let (setup, seeds) = (&simulation.setup, Seeds { seed, runs: 1, shard: Shard::WHOLE });
+            let (setup, seeds) = (simulation, Seeds { seed, runs: 1, shard: Shard::WHOLE });
             let refine = if setup.cluster.reap { Refine::Sample } else { Refine::Off };
             let swept = simulation.sweep(seeds, refine, NonZeroUsize::MIN, &|_| true);
             let (outcome, refinement, _) = swept.expect("it can be simulated");

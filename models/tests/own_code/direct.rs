@@ -8,7 +8,7 @@
 use super::drawn::{Call, Drawn, Seen};
 use dynamo_fixtures::sample::is_thorough;
 use dynamo_models::application::{Application, Failed, Store};
-use dynamo_models::check::internal::needs_stale_read;
+use dynamo_models::check::needs_stale_read;
 use dynamo_models::check::{Check, Status};
 use dynamo_models::cluster_model::hashed::fingerprint;
 use dynamo_models::cluster_model::{ClusterModel, Disk, Variant};

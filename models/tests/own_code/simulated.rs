@@ -4,8 +4,7 @@
 use super::drawn::{Drawn, Seen};
 use dynamo_client::Client;
 use dynamo_fixtures::sample::is_thorough;
-use dynamo_models::application::internal::met_on_ideal_store;
-use dynamo_simulator::internal::{LibraryCluster, NodeFault};
+use dynamo_simulator::{LibraryCluster, NodeFault};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -63,7 +62,7 @@ fn compare(seed: u64, quorums: &str) -> (BTreeSet<Vec<Seen>>, Vec<Vec<Seen>>) {
     for result in &results {
         application = application.sometimes("a result", move |all| all == result);
     }
-    let met = met_on_ideal_store(&application).unwrap();
+    let met = application.met_on_ideal_store().unwrap();
     let lacking = results.iter().enumerate().filter(|(index, _)| !met.contains(index));
     let lacking = lacking.map(|(_, result)| result.clone()).collect();
     drop(application);

@@ -107,14 +107,14 @@ fn the_outcomes_are_those_of_the_unreduced_model() {
         let names = BTreeSet::from_iter(list.outcomes.iter().map(ToString::to_string));
         // The checker may find more outcomes than `plain`, because it also tries missed heartbeats
         // and other owners of the key. In such scenarios, accept a superset.
-        let is_wider = list.search.report.not_covered().len() > 1 || seed % 3 == 0;
+        let is_wider = list.report.not_covered().len() > 1 || seed % 3 == 0;
         assert!(
             names == expected || (is_wider && names.is_superset(&expected)),
             "{names:?} {expected:?} {about}"
         );
         scenario.set_outcomes(list.outcomes.into_iter().map(|it| (it, true)));
         for (index, line) in
-            scenario.outcomes().iter().enumerate().filter(|it| expected.contains(&it.1.name))
+            scenario.outcomes.iter().enumerate().filter(|it| expected.contains(&it.1.name))
         {
             let model = ClusterModel::new(&scenario.clone().seeking(Sought::Line(index))).unwrap();
             let Ok(abstraction) = Abstraction::of(&model.with_history()) else { continue };
@@ -155,7 +155,7 @@ fn a_condition_is_judged_in_every_state_with_and_without_reductions() {
         assert_eq!(Scenario::parse(&scenario.to_toml(), "it").unwrap(), scenario);
         for reductions in [Switch::On, Switch::Off] {
             let report = crate::verdicts_only(&scenario).reductions(reductions).run().unwrap();
-            assert_eq!(report.outcomes()[0].name(), verdict);
+            assert_eq!(report.outcomes()[0].word(), verdict);
         }
     }
 }
@@ -177,9 +177,9 @@ fn the_abstraction_keeps_after() {
         let whole =
             crate::verdicts_only(&scenario).reductions(Switch::Off).outcomes().unwrap().outcomes;
         scenario.set_outcomes(whole.into_iter().map(|it| (it, true)));
-        for line in 0..scenario.outcomes().len() {
+        for line in 0..scenario.outcomes.len() {
             let (found, name) =
-                (abstracted(&scenario, Sought::Line(line)), &scenario.outcomes()[line].name);
+                (abstracted(&scenario, Sought::Line(line)), &scenario.outcomes[line].name);
             assert!(matches!(found.0, Verdict::Refuted(_)), "{name} {repair} {faults}: {found:?}");
         }
         let (verdict, method) = abstracted(&scenario, Sought::Unlisted);

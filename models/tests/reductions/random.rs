@@ -1,8 +1,8 @@
 //! Seeded random scenarios, most of them small enough for the unreduced search.
 
-use dynamo_fixtures::sample::internal::Draft;
+use dynamo_fixtures::sample::draft::Draft;
 use dynamo_models::cluster_model::ClusterModel;
-use dynamo_models::scenario::internal::Down;
+use dynamo_models::scenario::Down;
 use dynamo_models::scenario::{Fault, Property, Scenario};
 
 fn parsed(draft: &Draft) -> Scenario {

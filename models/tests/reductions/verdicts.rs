@@ -3,8 +3,8 @@
 
 use super::{passes, random, world};
 use crate::{analyses::museum, enough, is_thorough, is_whole, sampled, suite_up_to, thinned};
-use dynamo_models::check::internal::{Searched, decide_with_searches};
 use dynamo_models::check::{Decision, Method, Strategy, Verdict, decide};
+use dynamo_models::check::{Searched, decide_with_searches};
 use dynamo_models::cluster_model::{Abstraction, Action, ClusterModel};
 use dynamo_models::scenario::{FaultCounts, Property, Scenario};
 use dynamo_models::search::{Exploration, Limits};

@@ -3,7 +3,7 @@
 //! exploration must reach.
 
 use super::{GOOD, parse, refused, step, three};
-use dynamo_models::check::{Report, check};
+use dynamo_models::check::{Check, Report};
 use dynamo_models::scenario::{
     Cluster, Durability, Fault, Faults, Mechanism, Op, Quorum, Settings, Step,
 };
@@ -289,7 +289,7 @@ fn a_mechanism_that_no_setting_rules_out_can_always_be_demanded() {
 /// The report on a scenario after a search of one state. Only its header matters here.
 fn report(text: &str) -> Report {
     let limits = Limits { states: Some(1), ..Limits::default() };
-    check(&parse(text).expect("good"), &limits.into(), &mut |_| true).expect("a cluster")
+    Check::new(&parse(text).expect("good")).limits(limits).run().expect("a cluster")
 }
 
 #[test]

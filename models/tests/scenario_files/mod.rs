@@ -89,6 +89,12 @@ fn everything_written_is_read() {
     cluster.read_repair = ReadRepair::Blocking;
     cluster.anti_entropy = true;
     let expected = Scenario {
+        waits: Vec::new(),
+        questions: Default::default(),
+        search: Default::default(),
+        outcomes: Vec::new(),
+        sought: None,
+        spelling: Default::default(),
         batches: Batches::Shipped,
         cart: Merge::ObservedRemove,
         expiry: Expiry::default(),
@@ -131,6 +137,12 @@ fn what_is_absent_has_its_default() {
     let all = Property::ALL.iter().filter(|it| it.is_usual() && !by_itself.contains(it));
     let all = all.map(|&property| (property, None));
     let expected = Scenario {
+        waits: Vec::new(),
+        questions: Default::default(),
+        search: Default::default(),
+        outcomes: Vec::new(),
+        sought: None,
+        spelling: Default::default(),
         batches: Batches::Shipped,
         cart: Merge::ObservedRemove,
         expiry: Expiry::default(),

@@ -112,7 +112,7 @@ fn any_scenario() -> impl Strategy<Value = Scenario> {
         // Never generate restored disks. A scenario cannot combine them with the removal of
         // tombstones, which half of the generated clusters use.
         restored_disks: false,
-        unnoticed: false,
+        disk_check: false,
         ..Faults::default()
     });
     // Make quotes, backslashes, line breaks and control characters frequent.
@@ -137,6 +137,12 @@ fn any_scenario() -> impl Strategy<Value = Scenario> {
             )| {
                 let (title, note) = words;
                 let mut scenario = Scenario {
+                    waits: Vec::new(),
+                    questions: Default::default(),
+                    search: Default::default(),
+                    outcomes: Vec::new(),
+                    sought: None,
+                    spelling: Default::default(),
                     setup: Vec::new(),
                     title,
                     schedule,

@@ -33,8 +33,8 @@ pub struct Identity {
     pub node: NodeId,
     /// The version of the node's present layout.
     pub version: u64,
-    /// The node's name, and the random id that its store got when it was created. `None` for nodes
-    /// of earlier releases, which do not report the id.
+    /// The node's name, and the random id that its store got when it was created. `None` if the
+    /// node has not reported the id.
     pub store: Option<(String, u64)>,
 }
 

@@ -1,6 +1,6 @@
 //! The client's socket, and the helpers that need the system clock or name resolution.
 
-pub(crate) mod batches;
+pub mod batches;
 pub mod caller;
 pub mod socket;
 

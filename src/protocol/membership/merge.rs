@@ -110,7 +110,6 @@ impl Membership {
 
     /// Returns whether the two memberships show that the cluster is split. They do if they have the
     /// same version, but different current layouts or different changes that already move data.
-    #[doc(hidden)]
     pub fn is_rival_of(&self, other: &Membership) -> bool {
         let move_apart = || self.moves_to().zip(other.moves_to()).is_some_and(|(a, b)| a != b);
         (self.cluster(), self.version()) == (other.cluster(), other.version())
@@ -120,7 +119,6 @@ impl Membership {
     /// Returns whether the change in progress is contested: it has won against a rival change that
     /// was already moving data. A contested change waits for every member, even those declared
     /// down.
-    #[doc(hidden)]
     pub fn is_contested(&self) -> bool {
         let is_marked = |change: &Change| {
             self.current()

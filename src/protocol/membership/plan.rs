@@ -71,9 +71,7 @@ pub enum Command {
 
 impl Command {
     /// Returns the command that tells `node` to trust its layout, although no member has confirmed
-    /// it. It must be sent to `node` itself. It is encoded as `Up`, because this enum is part of
-    /// the released API and cannot get a new variant.
-    #[doc(hidden)]
+    /// it. It must be sent to `node` itself. On the wire it is `Up` of the receiver.
     pub fn confirm(node: NodeId) -> Command {
         Command::Up(node)
     }

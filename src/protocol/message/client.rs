@@ -164,18 +164,10 @@ pub enum Refusal {
         "the key has too few replicas for this level, or too few owners that are up; ask for fewer"
     )]
     LevelTooHigh,
-    /// The node runs a release without consistency levels. The client library detects this and
-    /// creates the refusal itself; no node sends it.
-    #[error(
-        "the node is of a version without consistency levels; upgrade it, or ask without a level"
-    )]
-    NoLevels,
 }
 
 impl Refusal {
     /// The refusal of a node that has started with an empty or old disk, and waits for a member to
-    /// confirm its layout. It equals `Busy`, because clients of earlier releases could not decode a
-    /// new variant. Only the node's status distinguishes the two cases.
-    #[doc(hidden)]
+    /// confirm its layout. On the wire it is `Busy`, and a client treats it alike. Only the node's status distinguishes the two cases.
     pub const UNCONFIRMED: Refusal = Refusal::Busy;
 }

@@ -1,6 +1,6 @@
 //! The text of messages, requests and answers, as traces show it.
 
-use super::{Answer, AnyLayout, Extension, Message, Operation, Replicas, Request, SameLayout};
+use super::{Answer, AnyLayout, Message, Operation, Replicas, Request, SameLayout};
 use crate::ids::{Key, NodeId};
 use crate::merkle::Hash;
 use crate::quorum::level::Quorum;
@@ -118,10 +118,7 @@ impl fmt::Display for SameLayout {
             SameLayout::ReapYes { round, tombstones } => {
                 write!(f, "reap-yes {round:?}{}", Keys(tombstones))
             }
-            SameLayout::Reap { tombstones } => match Extension::carried_by(tombstones) {
-                Some(extension) => extension.fmt(f),
-                None => write!(f, "reap{}", Keys(tombstones)),
-            },
+            SameLayout::Reap { tombstones } => write!(f, "reap{}", Keys(tombstones)),
         }
     }
 }

@@ -15,7 +15,6 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// A snapshot of the volatile state that a node's answers depend on.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Progress {
     /// `None` until the node is started.
@@ -25,7 +24,6 @@ pub struct Progress {
     pub merged_up_to: BTreeMap<NodeId, Key>,
 }
 
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub enum OpenRequest {
     Put {
@@ -45,7 +43,6 @@ pub enum OpenRequest {
 }
 
 /// A snapshot of a node's membership, and of its progress in a layout change.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Layouts {
@@ -65,14 +62,12 @@ pub struct Layouts {
 impl Node {
     /// Returns a snapshot of the node's layouts, or `None` if the cluster's layout cannot change.
     /// Does not read the store.
-    #[doc(hidden)]
     pub fn layouts(&self) -> Option<Layouts> {
         self.snapshot(&self.base.rings, self.change.confirmed.clone())
     }
 
     /// Returns what [`Node::layouts`] would return if the node adopted `membership`. The node
     /// itself does not change.
-    #[doc(hidden)]
     pub fn layouts_with(&self, membership: Membership) -> Option<Layouts> {
         let rings = self.base.rings.after(&self.base.config, self.base.id, Arc::new(membership));
         self.snapshot(&rings, BTreeSet::new())
@@ -93,7 +88,6 @@ impl Node {
 
     /// Returns a snapshot of the node's in-memory progress. The snapshot includes each of
     /// `requests` that is still unfinished. Does not read the store.
-    #[doc(hidden)]
     pub fn progress(&self, requests: impl IntoIterator<Item = RequestId>) -> Progress {
         let open = |id| Some((id, self.requests.progress(id)?));
         Progress {

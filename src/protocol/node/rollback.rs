@@ -98,7 +98,7 @@ impl Check {
             if let Effect::Send { to, message, .. } = effect
                 && self.trust == Trust::Doubts
                 && self.silent.contains(to)
-                && !is_without_copies(message)
+                && message.role().concerns_data()
             {
                 *message = AnyLayout::AskMark { life: self.life }.into();
             }
@@ -182,7 +182,7 @@ impl Node {
         {
             self.base.send(from, AnyLayout::AskMark { life: check.life });
         }
-        check.trust != Trust::Knows && !is_without_copies(message)
+        check.trust != Trust::Knows && message.role().concerns_data()
     }
 
     /// Handles a neighbour's answer to the check for an old disk. `known` is this node's rollback
@@ -351,12 +351,6 @@ fn is_about_counters(message: &Message) -> bool {
         message,
         AnyLayout::AskMark { .. } | AnyLayout::KnownMark { .. } | AnyLayout::Marked { .. }
     )
-}
-
-fn is_without_copies(message: &Message) -> bool {
-    let is_of_layouts =
-        matches!(message, Message::AnyLayout(AnyLayout::Gossip { .. } | AnyLayout::News(_)));
-    is_of_layouts || message.extension().is_some() || is_about_counters(message)
 }
 
 /// Returns the rollback counter in the record `name`, or 0 if there is none.

@@ -18,9 +18,7 @@ pub enum Quorum {
     Strict,
     /// The first N healthy nodes of the key's preference list count (paper §4.6).
     Sloppy,
-    /// A consistency level for one request. It is not valid as a cluster setting. Older releases
-    /// cannot decode this variant, which prevents them from serving the request with weaker
-    /// consistency.
+    /// A consistency level for one request. It is not valid as a cluster setting.
     Level(Level),
 }
 
@@ -61,7 +59,6 @@ pub enum Count {
 }
 
 /// One condition of a consistency level: at least `need` of the nodes in `owners` must answer.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Demand {
     pub owners: Vec<NodeId>,
@@ -86,8 +83,7 @@ impl Quorum {
     }
 
     /// Combines a request's kind of quorum (strict or sloppy) with its consistency level. Returns
-    /// `kind` unchanged if the level sets neither `replicas` nor `owners`. Nodes of older releases
-    /// can then still decode the request.
+    /// `kind` unchanged if the level sets neither `replicas` nor `owners`.
     pub fn of_request(kind: Option<Quorum>, level: Level) -> Option<Quorum> {
         if level.counts().next().is_none() {
             return kind;
@@ -120,7 +116,6 @@ impl Quorum {
     /// Makes a request's consistency level strict or sloppy. A level that counts replicas by zone
     /// is always strict. For other levels the request may choose. If it does not, the cluster's
     /// default, `usual`, applies.
-    #[doc(hidden)]
     #[must_use]
     pub fn in_cluster(self, usual: Quorum) -> Quorum {
         let Quorum::Level(level) = self else { return self };
@@ -139,14 +134,12 @@ impl Level {
 
     /// Returns the names that scenarios and flags use for the fields `replicas` and `owners`. They
     /// are `r` and `pr` for a get, and `w` and `pw` for a put.
-    #[doc(hidden)]
     pub fn names(is_put: bool) -> [&'static str; 2] {
         if is_put { ["w", "pw"] } else { ["r", "pr"] }
     }
 
     /// Formats the level as it is written in a step of a scenario, such as ` r=all pr=2`. Each word
     /// has a space before it.
-    #[doc(hidden)]
     pub fn words(self, is_put: bool) -> String {
         let counts = Level::names(is_put).into_iter().zip([self.replicas, self.owners]);
         counts.filter_map(|(name, count)| Some(format!(" {name}={}", count?))).collect()
@@ -169,7 +162,6 @@ impl Level {
     /// Whether a request at this consistency level may succeed with fewer than `usual` answers, for
     /// a key with `n` replicas. With a per-zone level, one answer may be enough, because a zone may
     /// have a single replica.
-    #[doc(hidden)]
     pub fn can_be_below(self, usual: u8, n: u8) -> bool {
         self.replicas.is_some_and(|count| match count {
             Count::LocalQuorum | Count::EachQuorum => usual > 1,
@@ -179,7 +171,6 @@ impl Level {
 
     /// Returns the conditions that this level sets for a key with the given `owners`. `asked` is
     /// the node that the client contacts; its zone is the local zone.
-    #[doc(hidden)]
     pub fn demands<Zone: PartialEq>(
         self,
         owners: &[NodeId],
@@ -223,7 +214,6 @@ impl Count {
     ];
 
     /// Returns how many of `replicas` replicas this count requires. The result is at least 1.
-    #[doc(hidden)]
     pub fn of(self, replicas: u8) -> u8 {
         match self {
             Count::Number(number) => number.max(1),
@@ -253,7 +243,7 @@ impl FromStr for Count {
             let problem = || Problem::new(format!("the level is {text}"), "use 1 to N replicas");
             return number.map(Count::Number).ok_or_else(problem);
         }
-        let name = crate::internal::plain(text);
+        let name = crate::names::plain(text);
         let aliases = [("local-one", 1), ("two", 2), ("three", 3)]
             .map(|(name, it)| (name, Count::Number(it)));
         let count = Count::NAMES.iter().chain(&aliases).find(|it| it.0 == name).map(|it| it.1);

@@ -31,7 +31,7 @@ pub struct Layout {
 struct Content {
     strategy: Strategy,
     /// The replication settings. A new layout stores only N. After an operator changes N, R or W,
-    /// the layout stores all three, in a longer encoding that earlier releases cannot decode.
+    /// the layout stores all three, in a longer encoding.
     n: Extended<Replication>,
     members: Vec<Member>,
     owners: Vec<NodeId>,

@@ -2,8 +2,8 @@
 //! command line has them as flags.
 //!
 //! [`SETTINGS`] describes each setting once: its key, its values, its help text, how to read it and
-//! how to print it. Parsers, printers, help texts and error messages use this table. [`Settings`]
-//! is released, so it cannot get new fields. CONTRIBUTING.md says where to add a new setting.
+//! how to print it. Parsers, printers, help texts and error messages use this table. A new
+//! setting is a field of [`Settings`] and a row of that table.
 
 mod given;
 mod promises;

@@ -115,7 +115,6 @@ impl VersionVector {
     }
 
     /// Returns the set as ranges of dots, each as its first dot and its last counter.
-    #[doc(hidden)]
     pub fn ranges(&self) -> &[(Dot, u64)] {
         &self.0
     }

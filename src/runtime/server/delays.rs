@@ -212,7 +212,11 @@ mod tests {
     fn requests_for_the_same_page_back_off() {
         use dynamo_protocol::message::{RefillId, SameLayout};
         let mut delays = delays(1);
-        let refill = RefillId { life: dynamo_protocol::versions::Incarnation(1), losses: 0 };
+        let refill = RefillId {
+            life: dynamo_protocol::versions::Incarnation(1),
+            only_gained: false,
+            losses: 0,
+        };
         let waits = ["a", "a", "a", "a", "a", "b"].map(|key| {
             let ask = SameLayout::RefillAsk { refill, after: Some(key.into()) };
             delays.pulls(NodeId(1), (View::default(), ask.into()));

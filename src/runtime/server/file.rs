@@ -1,10 +1,9 @@
 //! Parses TOML files with a table `[cluster]`, and reports errors with their line.
 
+use dynamo_protocol::names::{self, plain};
 use dynamo_protocol::settings::{BadSetting, CLUSTER_KEYS, Settings};
-use dynamo_protocol::{internal::plain, names};
-use dynamo_text_files::internal::{given, look_alike_at, normalise, normalise_setting, unquote};
+use dynamo_text_files::spelling::{given, look_alike_at, normalise, normalise_setting, unquote};
 use serde::de::DeserializeOwned;
-use std::collections::BTreeMap;
 use std::path::Path;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue, Deserializer};
@@ -25,30 +24,6 @@ pub fn parse<T: DeserializeOwned>(
     text: &str,
     check: impl FnOnce(&T) -> Result<(), BadSetting>,
 ) -> Result<T, BadFile> {
-    parse_with_extra::<T, ()>(file, text, None, check).map(|(read, _)| read)
-}
-
-/// Like [`parse`], but parses the table named `extra` separately, as an `Extra`. This lets the file
-/// format get a new table, although `T` is a released type that cannot get a new field.
-pub(crate) fn parse_with_extra<T: DeserializeOwned, Extra: DeserializeOwned>(
-    file: &Path,
-    text: &str,
-    extra: Option<&str>,
-    check: impl FnOnce(&T) -> Result<(), BadSetting>,
-) -> Result<(T, Option<Extra>), BadFile> {
-    let (read, mut extras) =
-        parse_with_extras::<T, BTreeMap<String, Extra>>(file, text, extra.as_slice(), check)?;
-    Ok((read, extras.pop_first().map(|(_, extra)| extra)))
-}
-
-/// Like [`parse_with_extra`], but parses several tables separately. Each table in `names` becomes a
-/// field of `Extras`.
-pub(crate) fn parse_with_extras<T: DeserializeOwned, Extras: DeserializeOwned>(
-    file: &Path,
-    text: &str,
-    names: &[&str],
-    check: impl FnOnce(&T) -> Result<(), BadSetting>,
-) -> Result<(T, Extras), BadFile> {
     let bad = |offset: usize, problem: String| {
         let line =
             1 + text.as_bytes()[..offset.min(text.len())].iter().filter(|b| **b == b'\n').count();
@@ -81,13 +56,9 @@ pub(crate) fn parse_with_extras<T: DeserializeOwned, Extras: DeserializeOwned>(
         }
         Settings::read(None, |key| Some(given(entries.get(key)?.get_ref()))).map_err(to_blame)?;
     }
-    let (mut extras, mut rest) = (document.clone(), document.clone());
-    let tables = document.get_ref().clone().into_iter();
-    (*extras.get_mut(), *rest.get_mut()) =
-        tables.partition(|(key, _)| names.contains(&key.get_ref().as_ref()));
-    let read = deserialize(rest).map_err(unreadable)?;
+    let read = deserialize(document.clone()).map_err(unreadable)?;
     check(&read).map_err(to_blame)?;
-    Ok((read, deserialize(extras).map_err(unreadable)?))
+    Ok(read)
 }
 
 /// The keys whose values must stay strings, even if they look like numbers. `unquote_all` skips

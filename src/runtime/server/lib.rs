@@ -19,36 +19,24 @@
 //! | `cluster`, `file` | the table `[cluster]`, and files that contain it |
 #![warn(missing_docs)]
 
-#[doc(hidden)]
 pub mod addresses;
-#[doc(hidden)]
 pub mod admin;
-#[doc(hidden)]
 pub mod admission;
-#[doc(hidden)]
 pub mod cluster;
-#[doc(hidden)]
 pub mod delays;
-#[doc(hidden)]
 pub mod driver;
-#[doc(hidden)]
 pub mod file;
-#[doc(hidden)]
 pub mod gossip;
-#[doc(hidden)]
-pub mod internal;
-#[doc(hidden)]
 pub mod metrics;
 mod names;
-#[doc(hidden)]
 pub mod node;
 mod sources;
-#[doc(hidden)]
 pub mod storage;
-#[doc(hidden)]
 pub mod timers;
-#[doc(hidden)]
 pub mod trees;
 
-#[doc(hidden)]
+pub use admin::catch_up::AskPages;
 pub use node::Server;
+pub use node::examine::name_cluster;
+pub use node::hosts::{listen, resolve_host};
+pub use sources::Sources;

@@ -4,7 +4,7 @@
 
 use super::config::{NodeConfig, with_plain_ids};
 use super::host_names::{self, HostNames, UNRESOLVED};
-use dynamo_client::internal::{Names, Unresolved, own_address};
+use dynamo_client::names::{Names, Unresolved, own_address};
 use dynamo_server::file::{self, BadFile};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -27,7 +27,7 @@ impl ConfigFile {
     /// `allow-remote = true`.
     #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn read(file: &Path, remote: bool) -> Result<ConfigFile, BadFile> {
-        let text = dynamo_text_files::internal::read_lines(file, dynamo_text_files::MAX_BYTES)
+        let text = dynamo_text_files::read_lines(file, dynamo_text_files::MAX_BYTES)
             .map_err(|error| bad(file, format!("{}; check --config", error.root_cause())))?;
         let fits = |config: &NodeConfig| config.cluster.check(&config.founders());
         let (text, names) = host_names::take(&with_plain_ids(&text));

@@ -19,7 +19,6 @@ use dynamo_protocol::ring::Ring;
 use dynamo_protocol::versions::Incarnation;
 use dynamo_server::Server;
 use dynamo_server::driver::{Commit, Driver};
-use dynamo_server::internal::last_batching_of_node;
 use dynamo_server::node::{About, Now};
 use dynamo_transport::codec::Datagram;
 use dynamo_transport::counters::Counters;
@@ -111,8 +110,8 @@ fn server_of(
     if damaged > 0 {
         server.counters_mut().add("damaged-records", damaged);
     }
-    dynamo_server::internal::name_cluster(&mut server, config.cluster.name.clone());
-    dynamo_server::internal::listen(&mut server, bound, dynamo_client::internal::is_local);
+    dynamo_server::name_cluster(&mut server, config.cluster.name.clone());
+    dynamo_server::listen(&mut server, bound, dynamo_client::names::is_local);
     server
 }
 
@@ -199,7 +198,7 @@ impl UdpServer {
         let members = started.0.membership().into_iter().flat_map(|known| known.members());
         let members = members.chain((!started.0.is_member()).then_some(&about.me));
         for warning in
-            dynamo_text_files::internal::similar_zones(members.flat_map(|member| &member.zone))
+            dynamo_text_files::spelling::similar_zones(members.flat_map(|member| &member.zone))
         {
             tracing::warn!("{warning}");
         }
@@ -272,7 +271,7 @@ impl UdpServer {
     fn stop_core(&mut self) -> Result<(), NodeError> {
         let node = self.server.node_mut();
         node.store_mut().flush()?;
-        _ = node.handle(dynamo_protocol::internal::STOP);
+        _ = node.handle(Input::Stop);
         self.commit()?;
         Ok(())
     }
@@ -366,7 +365,6 @@ impl UdpServer {
     }
 }
 
-#[doc(hidden)]
 impl Driver for UdpServer {
     type Error = NodeError;
 
@@ -382,9 +380,9 @@ impl Driver for UdpServer {
     /// member are grouped, so that they share system calls. Datagrams to members go before those to
     /// clients, because one of them carries the work of many clients.
     fn send(&mut self, first: Datagram) {
-        let mut ready = vec![(first, last_batching_of_node(&self.server))];
+        let mut ready = vec![(first, self.server.last_batching())];
         while let Some(datagram) = self.server.next_datagram() {
-            ready.push((datagram, last_batching_of_node(&self.server)));
+            ready.push((datagram, self.server.last_batching()));
         }
         ready.sort_by_cached_key(|(Datagram { to, .. }, _)| {
             Reverse(self.server.trusts(*to).then_some(*to))

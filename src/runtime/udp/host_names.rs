@@ -1,7 +1,7 @@
 //! Replaces the host names in the text of a configuration file by a placeholder address, so that
 //! the file can be parsed without DNS lookups.
 
-use dynamo_client::internal::Host;
+use dynamo_client::names::Host;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};

@@ -12,11 +12,11 @@
 use super::config::{JoinerConfig, NodeConfig};
 use super::host_names::UNRESOLVED;
 use super::recording::RecordedDisk;
-use dynamo_client::internal::{Host, LOOK_UP_EVERY, choose_address};
+use dynamo_client::names::{Host, LOOK_UP_EVERY, choose_address};
 use dynamo_client::wire::caller::{Caller, PING_TIMEOUT};
 use dynamo_protocol::membership::{LayoutHash, Membership};
 use dynamo_server::Server;
-use dynamo_server::internal::resolve_host;
+use dynamo_server::resolve_host;
 use dynamo_transport::encryption::Secrets;
 use dynamo_transport::status::{Digests, Members};
 use mio::Waker;

@@ -21,7 +21,6 @@
 
 #![warn(missing_docs)]
 
-#[doc(hidden)]
 pub mod carrier;
 pub mod config;
 mod config_file;
@@ -35,7 +34,6 @@ mod gather;
 mod host_names;
 mod hosts;
 pub mod journal;
-#[doc(hidden)]
 pub mod local;
 mod lock;
 mod lost_disk;
@@ -46,13 +44,12 @@ mod recording;
 mod replace;
 mod room;
 mod socket;
-#[doc(hidden)]
 pub mod start;
-#[doc(hidden)]
 pub mod stepped;
 mod stop;
 mod watermark;
 
+pub use config_file::ConfigFile;
 pub use dynamo_client as client;
 pub use event_loop::UdpServer;
 pub use probe::Probe;
@@ -74,31 +71,4 @@ pub enum NodeError {
     /// to change.
     #[error(transparent)]
     Refused(#[from] anyhow::Error),
-}
-
-/// Items for the other crates of this project. They are not an API, and may change in any version.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::config_file::ConfigFile;
-
-    use crate::local::{Event, LocalCluster, Plan};
-    use std::path::Path;
-    use std::sync::mpsc::Sender;
-
-    /// Like [`LocalCluster::start`], for a `folder` that was restored from a backup. Starts the
-    /// nodes with `--restored`.
-    #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
-    pub fn start_restored(
-        binary: &Path,
-        plan: &Plan,
-        folder: &Path,
-        events: &Sender<Event>,
-    ) -> anyhow::Result<LocalCluster> {
-        LocalCluster::start_with(binary, plan, folder, &["--restored"], events)
-    }
-
-    /// The index and the process id of each running node.
-    pub fn processes(cluster: &LocalCluster) -> impl Iterator<Item = (usize, u32)> {
-        cluster.processes()
-    }
 }

@@ -6,11 +6,7 @@
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Items for the other crates of this project. They are not an API, and may change in any version.
-#[doc(hidden)]
-pub mod internal {
-    /// Makes the allocator give the memory that the program has freed back to the operating system.
-    pub fn release() {
-        mimalloc::collect(true);
-    }
+/// Makes the allocator give the memory that the program has freed back to the operating system.
+pub fn release() {
+    mimalloc::collect(true);
 }

@@ -96,7 +96,6 @@ impl Delay {
     }
 
     /// Describes what was read from each file of measured delays.
-    #[doc(hidden)]
     pub fn sources(&self) -> Vec<String> {
         match self {
             Delay::Mixture(parts) => parts.iter().flat_map(|part| part.of.sources()).collect(),

@@ -175,13 +175,13 @@ fn from_file(path: &Path) -> Result<Legs> {
 
 /// Reads a text file. Error messages include the file's path.
 pub fn read(path: &Path) -> Result<String> {
-    dynamo_text_files::internal::read_lines(path, dynamo_text_files::MAX_BYTES)
+    dynamo_text_files::read_lines(path, dynamo_text_files::MAX_BYTES)
 }
 
 /// The latency of messages, as written in a configuration file.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(untagged)]
-#[expect(clippy::large_enum_variant, reason = "its variants are released")]
+#[expect(clippy::large_enum_variant, reason = "a file has only a few latencies")]
 pub enum Latency {
     /// The name of a distribution, as `dynamo pbs` accepts it. Writes, acknowledgements, reads and
     /// responses may each have a different delay.

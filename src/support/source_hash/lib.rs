@@ -7,7 +7,6 @@
 //! part, a crate `dynamo-NAME` has `links = "dynamo-NAME"` in its manifest and calls [`announce`]
 //! in its build script.
 
-#[doc(hidden)]
 pub mod wasm;
 
 use std::path::{Path, PathBuf};

@@ -1,10 +1,8 @@
 //! Reads text files. Handles byte order marks and UTF-16, and refuses files that are too large.
 //! `private.rs` keeps files with a user's data from the other users of the machine.
 
-#[doc(hidden)]
-pub mod internal;
-#[doc(hidden)]
 pub mod private;
+pub mod spelling;
 
 use anyhow::{Context as _, Result, ensure};
 use std::fs::File;
@@ -46,4 +44,13 @@ pub fn decode(bytes: Vec<u8>) -> Result<String> {
             Ok(text.strip_prefix('\u{feff}').map(Into::into).unwrap_or(text))
         }
     }
+}
+
+/// Like [`read`], but replaces each carriage return (CR) that is not part of CRLF by a line
+/// feed. Otherwise a comment that ends with a CR would also swallow the next line.
+///
+/// Do not use this function for a file in which a CR can be data, such as a password.
+pub fn read_lines(path: &Path, most: u64) -> Result<String> {
+    let text = read(path, most)?;
+    Ok(Vec::from_iter(text.split("\r\n").map(|part| part.replace('\r', "\n"))).join("\r\n"))
 }

@@ -3,20 +3,16 @@
 
 #![warn(missing_docs)]
 
-#[doc(hidden)]
 pub mod bench;
 mod completions;
-#[doc(hidden)]
 pub mod contexts;
 #[cfg(feature = "verify")]
 mod experiments;
-#[doc(hidden)]
 pub mod export;
 mod help;
 mod operate;
 mod plot;
 #[cfg(feature = "verify")]
-#[doc(hidden)]
 pub mod report;
 mod settings;
 mod signals;
@@ -194,7 +190,7 @@ fn is_interrupted() -> bool {
 /// warnings only once.
 fn warn_of_zones<'a>(zones: impl IntoIterator<Item = &'a String>) {
     static HAS_WARNED: AtomicBool = AtomicBool::new(false);
-    let warnings = dynamo_text_files::internal::similar_zones(zones);
+    let warnings = dynamo_text_files::spelling::similar_zones(zones);
     if !warnings.is_empty() && !HAS_WARNED.swap(true, Ordering::Relaxed) {
         warnings.iter().for_each(|warning| tell(format_args!("warning: {warning}")));
     }

@@ -3,8 +3,8 @@
 
 use clap::builder::{PossibleValue, PossibleValuesParser};
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches, value_parser};
-use dynamo_protocol::internal::plain;
 use dynamo_protocol::names::Problem;
+use dynamo_protocol::names::plain;
 use dynamo_protocol::quorum::level::Count;
 use dynamo_protocol::settings::{Given, Quorum, SETTINGS, Setting, Settings};
 use std::collections::BTreeMap;

@@ -3,9 +3,9 @@
 //! `--quorum strict`. Free-form values, such as keys and paths, are not changed.
 
 use clap::{Arg, Command};
-use dynamo_protocol::internal::plain;
+use dynamo_protocol::names::plain;
 use dynamo_protocol::settings::Quorum;
-use dynamo_text_files::internal::switch;
+use dynamo_text_files::spelling::switch;
 use std::any::TypeId;
 use std::ffi::OsString;
 

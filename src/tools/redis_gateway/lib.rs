@@ -21,8 +21,6 @@
 #![warn(missing_docs)]
 
 mod commands;
-#[doc(hidden)]
-pub mod internal;
 mod line;
 mod lookups;
 mod order;
@@ -41,7 +39,7 @@ mod writes;
 use anyhow::Result;
 use commands::Connection;
 use dynamo_client::Secrets;
-use dynamo_client::internal::Host;
+use dynamo_client::names::Host;
 use line::{Encoding, Line, Stream};
 use std::io::{self, BufRead as _, BufReader, ErrorKind, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -109,10 +107,13 @@ impl Drop for Place {
 }
 
 impl Gateway {
-    /// Creates a gateway. Fails if the settings cannot be used, for example if a TLS file cannot be
-    /// read, or if the nodes belong to different clusters. With `cluster`, a name or an id, the
-    /// gateway serves only that cluster.
-    fn with_hosts(
+    /// Creates a gateway to the nodes at `hosts`, which may be host names. The gateway passes warnings
+    /// and changes of these nodes to `log`. If `cluster` is given, it serves only the cluster with that
+    /// name or id.
+    ///
+    /// `settings.nodes` is only a placeholder here. While no host name resolves, it determines which
+    /// kind of socket the gateway opens.
+    pub fn with_hosts(
         mut settings: Settings,
         hosts: &[Host],
         cluster: Option<&str>,

@@ -4,7 +4,10 @@
 use crate::Settings;
 use anyhow::Result;
 use dynamo_client::Client;
-use dynamo_client::internal::{self, Answers, Book, Host, LOOK_UP_EVERY, Names, SharedTable, ask};
+use dynamo_client::book::{Answers, Book, ask};
+use dynamo_client::names::{Host, LOOK_UP_EVERY, Names};
+use dynamo_client::pool;
+use dynamo_client::pool::SharedTable;
 use dynamo_client::wire::caller::{Caller, PING_TIMEOUT};
 use dynamo_protocol::membership::LayoutHash;
 use std::net::SocketAddr;
@@ -85,11 +88,11 @@ impl Lookups {
 
     /// Makes `client` use the routing table that all connections to its cluster share.
     pub(crate) fn share_table(&self, client: &mut Client) {
-        let Some(cluster) = internal::cluster(client) else { return };
+        let Some(cluster) = pool::cluster(client) else { return };
         let mut latest = self.table.lock().unwrap_or_else(PoisonError::into_inner);
         latest.take_if(|(its_cluster, _)| *its_cluster != cluster);
         let (_, table) = latest.get_or_insert((cluster, None));
-        internal::share_table(client, table);
+        pool::share_table(client, table);
     }
 
     /// Asks the addresses `resolved` for their cluster. If all answers come from other clusters,

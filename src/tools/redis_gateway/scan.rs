@@ -6,7 +6,7 @@ use crate::commands::{is, usage};
 use crate::order::Shown;
 use crate::wire::{Outcome, Reply};
 use crate::{Gateway, Settings};
-use dynamo_client::internal::{Horizons, scan_within};
+use dynamo_client::pool::Horizons;
 use dynamo_client::{Bulk, Key, Span};
 use dynamo_protocol::limits::MAX_KEY_BYTES;
 use dynamo_protocol::membership::LayoutHash;
@@ -64,13 +64,13 @@ impl Scanner {
             *self = Scanner { bulk: None, nodes, cluster };
         }
         let down = |error| format!("CLUSTERDOWN {error}");
-        let bulk = self.bulk.take().map_or_else(
-            || dynamo_client::internal::bulk(cluster, &self.nodes, secrets.as_ref(), *timeout),
-            Ok,
-        );
+        let bulk = self
+            .bulk
+            .take()
+            .map_or_else(|| Bulk::connect_to(cluster, &self.nodes, secrets.as_ref(), *timeout), Ok);
         let (bulk, mut horizons) =
             (self.bulk.insert(bulk.map_err(down)?), Horizons::clone(&shared));
-        let copies = scan_within(bulk, &span, &mut horizons).map_err(down)?;
+        let copies = bulk.scan_within(&span, &mut horizons).map_err(down)?;
         // All cursors of one scan share one copy of the horizons, to save memory. Allocate a new
         // copy only if the horizons have changed, which is rare.
         if horizons != *shared {

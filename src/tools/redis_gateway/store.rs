@@ -22,7 +22,7 @@ use crate::width::Width;
 use crate::wire::{Outcome, Reply};
 use crate::writes::{Writes, Writing};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use dynamo_client::{Client, ClientError, Context, Key, Put, PutError, Read, Value, internal};
+use dynamo_client::{Client, ClientError, Context, Key, Put, PutError, Read, Value, pool};
 use dynamo_protocol::membership::LayoutHash;
 use dynamo_protocol::message::Refusal;
 use std::collections::BTreeMap;
@@ -134,18 +134,18 @@ impl Store<'_> {
     /// whether the client has so far talked to a different cluster. In that case the remembered
     /// contexts are invalid, and are dropped.
     fn follow_book(&mut self) -> bool {
-        let met = internal::cluster(&self.client);
+        let met = pool::cluster(&self.client);
         if let (None, Some(met)) = (self.cluster, met) {
             self.lookups.meet(met);
         }
         let book = self.lookups.book();
         let nodes = book.nodes(self.connection);
         if nodes != self.nodes {
-            internal::set_nodes(&mut self.client, &nodes);
+            pool::set_nodes(&mut self.client, &nodes);
             self.nodes = nodes;
         }
         self.cluster = book.cluster();
-        internal::set_cluster(&mut self.client, self.cluster);
+        pool::set_cluster(&mut self.client, self.cluster);
         self.lookups.share_table(&mut self.client);
         if book.is_foreign(met) {
             self.forget_contexts();
@@ -163,7 +163,7 @@ impl Store<'_> {
     /// the Redis library has timed out and sent it again.
     fn start_timeout(&mut self, writes: bool) {
         self.deadline = Instant::now() + self.timeout;
-        internal::set_deadline(&mut self.client, writes.then_some(self.deadline));
+        pool::set_deadline(&mut self.client, writes.then_some(self.deadline));
     }
 
     /// Runs commands on distinct keys: all reads together, then all puts.

@@ -28,27 +28,19 @@ mod results;
 mod runs;
 mod world;
 
-pub use file::judgement::{Judgement, judgement};
+pub use file::changes::Changes;
+pub use file::demands::{Demand, demand_on};
 pub use file::procedure::Procedure;
 pub use file::setup::*;
-pub use file::simulation::{Changes, Library, Simulation};
 pub use file::steady::{Steady, WritePattern};
 pub use parts::load::Keys;
+pub use parts::sockets::SentDatagrams;
 pub use results::outcome::{AGES_MS, FaultKind, Outcome, Probe, Staleness, Tally, Violation};
 pub use results::refinement::{Deviation, Refine, Refinement};
 pub use results::seeds::{Seeds, Shard};
 pub use results::sum::{FORMAT, Sum};
-pub use runs::single::{run, run_with_policy};
-pub use runs::sweep::{sweep, sweep_refining};
-#[doc(hidden)]
+#[cfg(unix)]
+pub use runs::library::cluster::{LibraryCluster, NodeFault};
+pub use runs::mutation::{MutationTarget, run_mutated};
+pub use runs::sweep::sweep_until;
 pub use runs::{live, scripted, stepped};
-
-/// Items for the other crates of this project. They are not an API, and may change in any version.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::parts::sockets::SentDatagrams;
-    #[cfg(unix)]
-    pub use crate::runs::library::cluster::{LibraryCluster, NodeFault};
-    pub use crate::runs::mutation::{MutationTarget, run_mutated};
-    pub use crate::runs::sweep::sweep_until;
-}

@@ -15,28 +15,13 @@
 
 #![warn(missing_docs)]
 
-#[allow(missing_docs, reason = "only `internal` exports it")]
-mod audit;
-#[doc(hidden)]
+pub mod audit;
 pub mod histories;
 mod incident;
-#[doc(hidden)]
 pub mod measure;
-#[doc(hidden)]
 pub mod playground;
-#[doc(hidden)]
 pub mod processes;
-#[doc(hidden)]
 pub mod replay;
-#[doc(hidden)]
 pub mod torture;
 
-/// Items for the other crates of this project. They are not an API, and may change in any version.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::incident::incident;
-
-    pub mod audit {
-        pub use crate::audit::*;
-    }
-}
+pub use incident::incident;

@@ -7,11 +7,8 @@
 
 use crate::scenarios::{bounded, delay_links, find, is_topic, reaching, run_link, suite};
 use crate::{Query, Refusal, Work, homework, run};
-use dynamo_models::check::internal::{
-    Conclusion, Finder, bounds_of_runs, caveats, conclusions, limits_left, method_line,
-    settings_line,
-};
 use dynamo_models::check::{Check, Outcome, Report, Status, with_delays};
+use dynamo_models::check::{Conclusion, Finder, caveats, method_line, settings_line};
 use dynamo_models::cluster_model::numbers::{counted, grouped};
 use dynamo_models::scenario::{Scenario, ScenarioError};
 use dynamo_models::search::Progress;
@@ -114,7 +111,7 @@ pub(crate) fn verdicts(query: &Query, work: &mut Work<'_>) -> Result<Markup, Ref
     };
     let report = Check::new(&scenario).limits(work.limits).progress(&mut goes_on).run()?;
     let (mut all, mut finder) =
-        (conclusions(&report), Finder::new(limits_left(&report), &mut goes_on));
+        (report.conclusions(), Finder::new(report.limits_left(), &mut goes_on));
     for mechanism in &scenario.reaches {
         if all.iter().all(|it| it.mechanisms() != [*mechanism]) {
             finder.example(&scenario, &[*mechanism])?;
@@ -162,7 +159,7 @@ fn result(query: &Query, scenario: &Scenario, report: &Report, all: &[Conclusion
             }
             p { a href={ "#" (run_link(query).ask("why")) } { "Why? Try each single change" } }
             p.small {
-                "Checked only: " (settings_line(scenario)) "; " (bounds_of_runs(report)) ". "
+                "Checked only: " (settings_line(scenario)) "; " (report.bounds_of_runs()) ". "
                 (method_line(report)) " "
                 @if let Some(name) = query.get("scenario") {
                     "In a terminal: " code { "dynamo check " @if is_topic(name) { (name) "/" } (name)

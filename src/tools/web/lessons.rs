@@ -9,7 +9,7 @@ use crate::scenarios::{exhibit, find};
 use crate::{Query, Refusal, Work};
 use dynamo_models::analyses::promises::words::Answer;
 use dynamo_models::analyses::promises::{Promise, table};
-use dynamo_models::check::{self, check};
+use dynamo_models::check::{self, Check};
 use dynamo_models::cluster_model::numbers::grouped;
 use dynamo_models::scenario::{Cluster, Merge, Property, ReadRepair};
 use maud::{Markup, html};
@@ -217,11 +217,11 @@ fn deleted(query: &Query, wanted: bool, work: &mut Work<'_>) -> Result<Judged, R
         known.ok_or_else(|| Refusal::of(DELETE, "There is no such choice."))?;
     let exhibit = exhibit(bug)?;
     let world = if *is_safe { &exhibit.safe } else { &exhibit.broken };
-    let report = check(world, &work.limits.into(), work.report)?;
-    let (returns, class, told) = match report.judgements[0].verdict {
-        check::Verdict::Refuted(_) => (Some(true), "broken", "A deleted value can come back."),
-        check::Verdict::Holds => (Some(false), "kept", "No run brings a deleted value back."),
-        check::Verdict::Inconclusive => (None, "", "A limit came before an answer."),
+    let report = Check::new(world).limits(work.limits).progress(&mut *work.report).run()?;
+    let (returns, class, told) = match report.properties()[0].status {
+        check::Status::Refuted => (Some(true), "broken", "A deleted value can come back."),
+        check::Status::Holds => (Some(false), "kept", "No run brings a deleted value back."),
+        _ => (None, "", "A limit came before an answer."),
     };
     let next = html! {
         p.next {
@@ -242,13 +242,12 @@ fn shopped(query: &Query, wanted: bool, work: &mut Work<'_>) -> Result<Judged, R
     let merge = query.get(MERGE).map_or(Ok(Merge::Union), str::parse);
     let merge = merge.map_err(|_| Refusal::of(MERGE, "There is no such choice."))?;
     let name = format!("cart-{merge}");
-    let report = check(find(&name)?, &work.limits.into(), work.report)?;
-    let holds =
-        |property| match report.judgements.iter().find(|one| one.property == property)?.verdict {
-            check::Verdict::Holds => Some(true),
-            check::Verdict::Refuted(_) => Some(false),
-            check::Verdict::Inconclusive => None,
-        };
+    let report = Check::new(find(&name)?).limits(work.limits).progress(&mut *work.report).run()?;
+    let holds = |property| match report.property(property)?.status {
+        check::Status::Holds => Some(true),
+        check::Status::Refuted => Some(false),
+        _ => None,
+    };
     let answers = [
         (Property::NoLostItem, "No run loses an added item.", "An added item can be lost."),
         (

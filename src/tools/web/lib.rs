@@ -21,7 +21,6 @@
 #![warn(missing_docs)]
 
 mod check;
-#[doc(hidden)]
 pub mod cluster;
 mod form;
 mod homework;

@@ -5,8 +5,7 @@ use crate::check::{searching, text};
 use crate::scenarios::{bounded, run_link};
 use crate::{Query, Refusal, Work};
 use dynamo_models::check::Check;
-use dynamo_models::check::internal::{bounds_of_runs, caveats, conclusions, settings_line};
-use dynamo_models::scenario::internal::ask_openly;
+use dynamo_models::check::{caveats, settings_line};
 use dynamo_models::scenario::{Choice, Scenario};
 use dynamo_models::search::Limits;
 use dynamo_models::why::Reason;
@@ -26,9 +25,9 @@ pub(crate) fn reasons(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refu
     let scenario = scenario(query)?;
     let report = Check::new(&scenario).limits(work.limits).progress(&mut *work.report).run()?;
     let all = report.why(Limits { states: None, ..work.limits }, &mut |_| (), work.report);
-    let verdicts = conclusions(&report);
+    let verdicts = report.conclusions();
     Ok(html! {
-        p { "Checked only: " (settings_line(&scenario)) "; " (bounds_of_runs(&report)) "." }
+        p { "Checked only: " (settings_line(&scenario)) "; " (report.bounds_of_runs()) "." }
         @for caveat in caveats(&verdicts) { p.small { (caveat) } }
         @for reasons in &all {
             @if let Some(it) = verdicts.iter().find(|it| it.name == reasons.goal) { h2 { (it.answer()) } }
@@ -66,9 +65,9 @@ pub(crate) fn neighbour(
     goal: &str,
 ) -> Result<Scenario, Refusal> {
     let mut changed = choice.parse::<Choice>()?.applied_to(scenario)?;
-    let line = scenario.outcomes().iter().find(|it| it.name == goal);
+    let line = scenario.outcomes.iter().find(|it| it.name == goal);
     changed.set_outcomes(line.map(|it| (it.outcome.clone(), false)));
     changed.expect = if line.is_some() { Vec::new() } else { vec![(goal.parse()?, None)] };
-    ask_openly(&mut changed);
+    changed.ask_openly();
     Ok(changed)
 }

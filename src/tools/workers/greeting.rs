@@ -15,7 +15,6 @@ const CHALLENGE_BYTES: usize = 16;
 const PATIENCE: Duration = Duration::from_secs(5);
 
 /// The key that all workers of a search share. Workers without a secret use the default.
-#[doc(hidden)]
 #[derive(Clone, Copy, Default)]
 pub struct WorkersKey([u8; 32]);
 

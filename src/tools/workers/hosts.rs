@@ -12,7 +12,6 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 /// The addresses of the workers, each as `HOST:PORT`.
-#[doc(hidden)]
 pub struct Hosts(pub(super) Vec<String>);
 
 /// The default port of the first worker on a host. Further workers on that host use the following
@@ -32,7 +31,7 @@ impl Hosts {
     /// Reads the workers' addresses from `file`. Each line is `HOST` or `HOST:PORT`, and `#` begins
     /// a comment.
     pub fn read(file: &Path) -> anyhow::Result<Hosts> {
-        let text = dynamo_text_files::internal::read_lines(file, 1 << 20)?;
+        let text = dynamo_text_files::read_lines(file, 1 << 20)?;
         Hosts::parse(&text).with_context(|| file.display().to_string())
     }
 

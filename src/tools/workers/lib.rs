@@ -10,8 +10,6 @@
 
 mod greeting;
 mod hosts;
-#[doc(hidden)]
-pub mod internal;
 mod local;
 
 pub use greeting::WorkersKey;
@@ -40,7 +38,6 @@ use timely::worker::Worker;
 /// sends one message to every worker.
 type Parcel = (usize, u64, usize, ByteBuf);
 
-#[doc(hidden)]
 pub struct Timely {
     index: usize,
     size: usize,
@@ -181,4 +178,12 @@ fn silence_broken_connections() {
             print(panic);
         }
     }));
+}
+
+impl Timely {
+    /// Tells this worker when the time limit of its searches expires. Shortly after that time, it stops
+    /// waiting for other workers that do not respond.
+    pub fn set_deadline(&mut self, deadline: Option<Instant>) {
+        self.deadline = deadline;
+    }
 }

@@ -14,7 +14,6 @@ use std::{env, io};
 const ADDRESSES: &str = "DYNAMO_WORKERS";
 
 /// The child processes of the other workers. Dropping this kills them.
-#[doc(hidden)]
 #[derive(Default)]
 pub struct Children(Vec<Child>);
 

@@ -64,10 +64,8 @@ impl Secrets {
 
     /// Reads a file of `dynamo secrets`. Refuses one that all users of the machine can read or change.
     pub fn read(file: &Path) -> Result<Secrets> {
-        let secrets = Secrets::parse(&dynamo_text_files::internal::read_lines(
-            file,
-            dynamo_text_files::MAX_BYTES,
-        )?);
+        let secrets =
+            Secrets::parse(&dynamo_text_files::read_lines(file, dynamo_text_files::MAX_BYTES)?);
         let secrets = secrets
             .with_context(|| format!("{} is not a file of `dynamo secrets`", file.display()))?;
         dynamo_text_files::private::check_secrets(file)?;

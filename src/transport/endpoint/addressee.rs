@@ -7,8 +7,8 @@
 //! names the one node that may coordinate the put. Every other node answers "maybe applied".
 //!
 //! A put names its node by the node's *alias*, an id that changes when the node may have lost its
-//! record of puts (`alias.rs`). Such a node therefore counts as a different node. Senders up
-//! to version 0.1.6 use the node's ordinary id, which the node accepts too.
+//! record of puts (`alias.rs`). Such a node therefore counts as a different node. Other
+//! frames name a node by its ordinary id.
 //!
 //! An address can also pass from one node to another. The new node drops the messages for the old
 //! one. Otherwise it would store a rollback counter that was not meant for it, and later make the
@@ -60,7 +60,6 @@ pub(super) fn frame_id(addressee: Option<&NodeId>, counter: u64) -> u64 {
 
 impl Endpoint {
     /// Lets only `node` coordinate the puts that are queued for `address` from now on.
-    #[doc(hidden)]
     pub fn address_puts(&mut self, address: SocketAddr, node: NodeId) {
         self.addressees.insert(address, node);
     }
@@ -80,7 +79,7 @@ impl Endpoint {
         now: Duration,
     ) -> Option<Refused> {
         let destination = (to, self.addressees.get(&to).copied());
-        match body.pack(self.stamp_of_large_request(to, now), id) {
+        match body.pack(self.stamp_of_call(to, now), id) {
             Ok(packed) => self.queue_large(destination, packed, Traffic::Request, now),
             Err(why) => Some(why),
         }

@@ -4,7 +4,7 @@
 use super::Endpoint;
 use super::addressee::is_addressed;
 use super::stamps::Identity;
-use crate::codec::{OUTLINES, SHARES};
+use crate::codec::SHARES;
 use std::net::SocketAddr;
 
 /// The limit on the number of contacts. When it is reached, the endpoint forgets all contacts
@@ -15,14 +15,9 @@ pub(super) const MAX_CONTACTS: usize = 4096;
 pub(super) struct Contact {
     /// Whether the contact can read datagrams with several frames.
     pub(super) shares: bool,
-    /// Whether the contact can read `Frame::Outline`.
-    pub(super) reads_outlines: bool,
     /// Whether the contact has ever sent a frame whose id names the receiving node
     /// (`addressee.rs`). A client does that in all frames from its first put on.
     addresses_frames: bool,
-    /// Whether the contact has pinged this process before it sent any frame that names the
-    /// receiver. Such a client cannot have sent a put to an earlier process of this node.
-    is_newcomer: bool,
     pub(super) identity: Identity,
 }
 
@@ -31,7 +26,6 @@ impl Contact {
     /// contact has sent.
     pub(super) fn learn(&mut self, message: u64) {
         self.shares = message & SHARES != 0;
-        self.reads_outlines = self.shares && message & OUTLINES != 0;
         self.addresses_frames |= is_addressed(message);
     }
 }
@@ -41,18 +35,6 @@ impl Endpoint {
     /// For a client, this means that it has sent a put.
     pub fn is_addressed_from(&self, address: SocketAddr) -> bool {
         self.contacts.get(&address).is_some_and(|contact| contact.addresses_frames)
-    }
-
-    /// Whether the client at `address` may have sent a put to an earlier process of this node, and
-    /// so may repeat that put.
-    ///
-    /// Call this for each ping, because the first ping decides. After a put, a client names the
-    /// receiver in all its frames. So if one of its pings names no receiver, the client had sent no
-    /// put before.
-    pub fn may_repeat_earlier_put(&mut self, address: SocketAddr) -> bool {
-        let contact = self.contact(address);
-        contact.is_newcomer |= !contact.addresses_frames;
-        !contact.is_newcomer
     }
 
     pub(super) fn contact(&mut self, address: SocketAddr) -> &mut Contact {

@@ -41,10 +41,6 @@ impl Endpoint {
         self.to_peers.receiver(member)?.window.round_trip()
     }
 
-    pub fn reads_outlines(&self, member: SocketAddr) -> bool {
-        self.contacts.get(&member).is_some_and(|it| it.reads_outlines)
-    }
-
     pub fn resume_upload(&mut self, from: SocketAddr, message: u64) {
         self.from_clients.resume((from, message));
     }

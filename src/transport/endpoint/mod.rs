@@ -358,7 +358,6 @@ impl Endpoint {
     }
 
     /// Whether a frame of several datagrams is being sent to `peer`, or received from it.
-    #[doc(hidden)]
     pub fn has_transfer_with(&self, peer: SocketAddr) -> bool {
         self.to_peers.receiver(peer).is_some_and(|receiver| receiver.bytes > 0)
             || self.from_peers.last_progress(peer).is_some()

@@ -153,7 +153,11 @@ fn foreground() -> impl Strategy<Value = Message> {
 }
 
 fn refill() -> impl Strategy<Value = RefillId> {
-    any::<(u64, u32)>().prop_map(|(life, losses)| RefillId { life: Incarnation(life), losses })
+    (any::<(u64, bool)>(), 0..=u32::MAX >> 1).prop_map(|((life, only_gained), losses)| RefillId {
+        life: Incarnation(life),
+        only_gained,
+        losses,
+    })
 }
 
 /// Messages of background work.
@@ -484,7 +488,7 @@ fn the_largest_messages_fit_a_frame() {
     // exceeds that, so the largest possible page consists of that single object.
     assert!(limits::MAX_PAGE_BYTES < one);
     let objects = vec![(key(), object)];
-    let refill = RefillId { life: Incarnation(u64::MAX), losses: u32::MAX };
+    let refill = RefillId { life: Incarnation(u64::MAX), only_gained: true, losses: u32::MAX >> 1 };
     let (after, next, lost) = (Some(key()), Some(key()), Some(refill.life));
     let page =
         bytes(Message::SameLayout(SameLayout::RefillPage { refill, after, objects, next, lost }));

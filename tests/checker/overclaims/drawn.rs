@@ -2,7 +2,7 @@
 //! reservation must survive the scenarios of `dynamo promises`, and every other form.
 
 use super::{node_file, with_input};
-use dynamo_fixtures::sample::internal::Draft;
+use dynamo_fixtures::sample::draft::Draft;
 use dynamo_fixtures::sample::{is_thorough, is_whole};
 use dynamo_models::analyses::promises::{Promise, counterexample, smallest};
 use dynamo_models::scenario::{Cluster, Faults, Scenario};

@@ -9,7 +9,7 @@
 use super::{Rng, Sample, guarantees};
 use crate::cluster_model::ClusterModel;
 use crate::cluster_model::hashed::fingerprint;
-use crate::cluster_model::internal::judging_only_refusals;
+use crate::cluster_model::judging_only_refusals;
 use crate::scenario::{Expectation, Fault, Property, Scenario};
 use crate::search::Space as _;
 use crate::search::number;

@@ -1,11 +1,10 @@
 //! Derives the properties that a generated scenario must satisfy, using only its settings and
 //! faults. These rules share no code with the protocol.
 
-use crate::cluster_model::internal::{may_refuse_falsely, uncompared};
-use crate::scenario::internal::Down;
+use crate::cluster_model::{may_refuse_falsely, uncompared};
+use crate::scenario::Down;
 use crate::scenario::{
-    Durability, Expectation, Fault, FaultMode, Move, Property, Quorum, ReadRepair, Scenario,
-    Versioning,
+    Durability, Expectation, Fault, Move, Property, Quorum, ReadRepair, Scenario, Versioning,
 };
 use std::collections::BTreeSet;
 
@@ -79,7 +78,7 @@ fn quorums_overlap(scenario: &Scenario) -> bool {
     // a node may fail to detect that its disk was rolled back.
     let knows_its_losses = !scenario.declares_down()
         && (cluster.durability == Durability::Durable || losses == 0)
-        && (!scenario.faults.has(FaultMode::DiskCheck) || is_told);
+        && (!scenario.faults.disk_check || is_told);
     // Whether some request's own consistency level may wait for fewer than all N replicas. Try
     // every possible N, because a layout change can set any N, R and W.
     let may_be_weak =
@@ -116,7 +115,7 @@ fn is_available(scenario: &Scenario) -> bool {
     let cluster = scenario.cluster;
     let reachable = if cluster.quorum == Quorum::Strict { cluster.n } else { cluster.nodes };
     scenario.membership.is_none()
-        && Down::of(&scenario.faults).is_none()
+        && scenario.faults.down.is_none()
         && scenario.clients.iter().flatten().all(|step| step.quorum.is_none())
         && lost_disks(scenario) == 0
         && scenario.faults[Fault::FullDisk] == 0
@@ -126,7 +125,7 @@ fn is_available(scenario: &Scenario) -> bool {
 /// Whether all faults are of these `kinds`, and no node is down from the start.
 fn has_only(scenario: &Scenario, kinds: &[Fault]) -> bool {
     let faults = &scenario.faults;
-    Down::of(faults).is_none() && faults.budgets.iter().all(|(fault, _)| kinds.contains(&fault))
+    faults.down.is_none() && faults.budgets.iter().all(|(fault, _)| kinds.contains(&fault))
 }
 
 /// The number of faults that can remove an acknowledged copy from a disk.

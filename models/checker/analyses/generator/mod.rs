@@ -12,13 +12,12 @@
 //! | `stalls.rs` | whether a layout change ends without a member that is declared down |
 //! | `changes.rs` | small scenarios for the races of a layout change or a recovery |
 //! | `pairs.rs` | scenarios with two operational events in a row, such as a crash and then a join |
-//! | `internal.rs` | the list of all generated scenarios, for `dynamo check` |
+//! | `draws.rs` | the list of all generated scenarios, for `dynamo check` |
 
 mod changes;
+pub mod draws;
 mod features;
 mod guarantees;
-#[doc(hidden)]
-pub mod internal;
 mod pairs;
 mod runs;
 mod stalls;

@@ -8,7 +8,6 @@
 mod placement;
 mod reconcile;
 
-use crate::check::internal::as_test;
 use crate::check::{Check, CheckError, Outcome, Report, Verdict};
 use crate::scenario::{Enumerated, Exhibit, Property};
 use crate::search::{Limits, Progress};
@@ -73,17 +72,12 @@ pub fn show(
     limits: Limits,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Shown, CheckError> {
-    let mut check =
-        |scenario| as_test(Check::new(scenario)).limits(limits).progress(&mut *report).run();
+    let mut check = |scenario| {
+        Check::new(scenario).testing_the_protocol().limits(limits).progress(&mut *report).run()
+    };
     let broken = check(&exhibit.broken)?;
     let safe = check(&exhibit.safe)?;
-    let mut counterexample = match &broken.judgements[0].verdict {
-        Verdict::Refuted(actions) => {
-            let property = exhibit.property;
-            Some(Trace::new(&broken.model_of(property), Some(property), actions))
-        }
-        _ => None,
-    };
+    let mut counterexample = broken.properties()[0].trace.clone();
     // For `converges`, look for a clearer counterexample: the shortest run to a state from which
     // the replicas can never agree. If the bug is a livelock, no such state exists, so the
     // counterexample found above is kept.

@@ -33,14 +33,13 @@ pub use crate::guarantees::settled::{Source, is_settled, known};
 pub use crate::guarantees::sizes::{enough_nodes, smallest, without_bystanders};
 pub use crate::guarantees::{Promise, table};
 pub use advice::{Remedy, changes, remedies};
-#[doc(hidden)]
 pub use deletes::{Deletes, Removal, deletes};
 pub use terms::{Condition, Terms};
 
 pub(crate) use advice::cost;
 
 use crate::analyses::ways::{Aim, Search, SearchOptions};
-use crate::check::{Verdict, check};
+use crate::check::{Check, Status};
 use crate::cluster_model::{ClusterModel, ModelError};
 use crate::guarantees::rules::{self, minimal, needs_fault};
 use crate::scenario::{
@@ -64,7 +63,6 @@ impl Promise {
 }
 
 /// Whether this cluster can be reduced to a size that the model checker supports.
-#[doc(hidden)]
 pub fn is_searchable(cluster: &Cluster) -> bool {
     smallest(*cluster).nodes <= MAX_NODES
 }
@@ -187,12 +185,12 @@ pub fn may_be_down(
             (world.f, world.expect) = (down, vec![(requests, None)]);
             world.cluster =
                 Cluster { settings: Settings { anti_entropy: false, ..**cluster }, ..*cluster };
-            let found = check(&world, &limits.into(), report)?;
-            let has = |verdict| found.judgements.iter().any(|one| one.verdict == verdict);
-            if has(Verdict::Inconclusive) {
+            let found = Check::new(&world).limits(limits).progress(&mut *report).run()?;
+            let has = |status| found.properties().iter().any(|one| one.status == status);
+            if has(Status::Inconclusive) {
                 return Ok(None);
             }
-            if !has(Verdict::Holds) {
+            if !has(Status::Holds) {
                 return Ok(Some(down - 1));
             }
         }

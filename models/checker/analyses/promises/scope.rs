@@ -64,7 +64,6 @@ impl Answer {
 
     /// Whether this answer applies to `scenario`, which is so if the scenario uses none of the
     /// features that [`Answer::not_covered`] lists.
-    #[doc(hidden)]
     pub fn covers(&self, scenario: &Scenario) -> bool {
         !self.excluded().iter().any(|it| it.is_in(scenario))
     }

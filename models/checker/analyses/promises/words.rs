@@ -65,7 +65,6 @@ impl Answer {
 
     /// Like [`Answer::find`], but suggests only changes of settings for which `is_possible` is
     /// true. This is for another database, which may lack some of our settings.
-    #[doc(hidden)]
     pub fn find_among(
         is_possible: &dyn Fn(&Cluster) -> bool,
         cluster: &Cluster,
@@ -422,5 +421,5 @@ pub fn flags(cluster: &Cluster) -> String {
     let nodes = cluster.nodes;
     let is_usual = nodes == enough_nodes(cluster);
     let nodes = if is_usual { String::new() } else { format!(" --nodes {nodes}") };
-    crate::scenario::internal::setting_flags(cluster, &[]) + &nodes
+    crate::scenario::setting_flags(cluster, &[]) + &nodes
 }

@@ -10,7 +10,7 @@ use crate::cluster_model::{ClusterModel, Disk, Variant};
 use crate::scenario::Choice;
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Effects, Input};
-use dynamo_protocol::internal::with_config;
+use dynamo_protocol::inspect::with_config;
 use dynamo_protocol::node::Node;
 use std::sync::{Arc, Mutex, MutexGuard};
 

@@ -32,8 +32,8 @@ mod price;
 mod search;
 pub(crate) mod words;
 
+use crate::check::Conclusion;
 use crate::check::Report;
-use crate::check::internal::Conclusion;
 use crate::scenario::{Choice, Property};
 use crate::search::{Limits, Progress};
 use crate::trace::Trace;

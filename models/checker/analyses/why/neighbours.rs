@@ -2,7 +2,7 @@
 //! differs from the original in that one choice.
 
 use crate::cluster_model::placements::has_changes;
-use crate::scenario::internal::together;
+use crate::scenario::together;
 use crate::scenario::{Choice, Fault, Op, Quorum, Scenario, Step};
 use dynamo_protocol::policy::Policy;
 use dynamo_protocol::quorum::level::Count;

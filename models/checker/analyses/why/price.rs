@@ -2,10 +2,9 @@
 //! has found. Also warns if a remedy guarantees less than it seems to.
 
 use crate::analyses::promises::{Promise, cost as of_stronger, enough_nodes, may_be_down_by_rule};
-use crate::check::internal::Conclusion;
+use crate::check::Conclusion;
 use crate::check::searching::shorten::states_of;
 use crate::cluster_model::ClusterModel;
-use crate::cluster_model::internal::actions_after_setup;
 use crate::cluster_model::numbers::counted;
 use crate::guarantees::settled::settled;
 use crate::scenario::{Choice, Cluster, Property, Quorum, Scenario, Step};
@@ -170,7 +169,7 @@ fn broken_by(run: &Trace) -> Option<Vec<Property>> {
     let mut scenario = run.model.scenario().clone();
     scenario.set_outcomes([]);
     scenario.expect = all.iter().map(|it| (*it, None)).collect();
-    let actions = actions_after_setup(run);
+    let actions = run.actions_after_setup();
     let states = states_of(&ClusterModel::new(&scenario).ok()?, &actions)?;
     all.retain(|property| states.iter().any(|it| it.violated.has(*property)));
     Some(all)

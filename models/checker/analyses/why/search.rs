@@ -5,13 +5,12 @@
 use super::idle::IdleChoices;
 use super::neighbours::{remedies, risks, wrong_choices};
 use super::{Reason, Reasons, open_choices};
-use crate::check::internal::{Conclusion, brief_gaps, conclusion_of_line, conclusion_on, searches};
+use crate::check::Conclusion;
 use crate::check::planning::budgets::{
     BOUND_SHARE, FIRST_BUDGET, GROWTH, QUICK_BUDGET, QUICK_EFFORT, UNLIMITED, effort,
 };
 use crate::check::{Check, Deadline, Report, Status};
 use crate::cluster_model::Variant;
-use crate::cluster_model::internal::has_concurrent_puts;
 use crate::scenario::{Choice, Scenario};
 use crate::search::{Limits, Progress};
 use std::num::NonZero;
@@ -41,8 +40,8 @@ impl<'a> Search<'a> {
         limits: Limits,
         progress: &'a mut dyn FnMut(&Progress) -> bool,
     ) -> Search<'a> {
-        let properties = report.judgements.iter().map(|it| conclusion_on(report, it));
-        let verdicts = properties.chain(report.outcomes().iter().map(conclusion_of_line));
+        let findings = report.properties().iter().chain(report.outcomes());
+        let verdicts = findings.map(|finding| report.conclusion(finding));
         let goals = verdicts.map(|it| untried(report.model.scenario(), it)).collect();
         let deadline = Deadline::start(limits);
         Search { report, goals, deadline, progress, is_stopped: false, effort: 0 }
@@ -128,7 +127,7 @@ impl<'a> Search<'a> {
                     let reason = Reason::new(choice, (scenario, &goal.verdict), after);
                     found(&reason);
                     goal.found.push(reason);
-                    let gaps = brief_gaps(report).filter(|_| verdict.run.is_none());
+                    let gaps = report.brief_gaps().filter(|_| verdict.run.is_none());
                     vec![verdict.about_siblings(), verdict.placement, gaps]
                 }
             };
@@ -178,7 +177,7 @@ impl<'a> Search<'a> {
             !self.is_stopped
         });
         let report = check.run().ok()?;
-        self.effort += effort(searches(&report).iter().map(|it| it.states + it.probes).sum());
+        self.effort += effort(report.searches().iter().map(|it| it.states + it.probes).sum());
         Some(report)
     }
 }
@@ -186,7 +185,7 @@ impl<'a> Search<'a> {
 /// Whether the check has searched the full model, and has ended before any search with a bound on
 /// delays.
 fn has_tried_no_bound(report: &Report) -> bool {
-    let searches = searches(report);
+    let searches = report.searches();
     searches.iter().any(|search| search.kind == "full")
         && searches.iter().all(|search| search.delays.is_none())
 }
@@ -195,7 +194,7 @@ fn asking_only(scenario: &Scenario, verdicts: &[&Conclusion]) -> Scenario {
     let expect = verdicts.iter().filter_map(|verdict| Some((verdict.property()?, None))).collect();
     let mut asked = Scenario { expect, reaches: Vec::new(), ..scenario.clone() };
     let is_asked = |name: &str| verdicts.iter().any(|verdict| verdict.name == name);
-    let lines = scenario.outcomes().iter().filter(|line| is_asked(&line.name));
+    let lines = scenario.outcomes.iter().filter(|line| is_asked(&line.name));
     asked.set_outcomes(lines.map(|line| (line.outcome.clone(), true)));
     asked
 }
@@ -228,8 +227,7 @@ fn newly_empty(report: &Report, goal: &Reasons) -> Option<String> {
 }
 
 fn why_empty(report: &Report, goal: &Reasons) -> Option<String> {
-    let line = report.outcomes().iter().find(|line| line.claim.name == goal.goal);
-    line.map_or(report, |line| &line.search.report).why_empty(goal.verdict.goal.flag())
+    report.asked().find(|finding| finding.name == goal.goal)?.why_empty()
 }
 
 /// Whether a change only seems to be a remedy, because it makes the verdict vacuous (*empty*).
@@ -241,8 +239,8 @@ fn only_empties(own: &Report, neighbour: &Report, goal: &Reasons) -> bool {
         return false;
     };
     let mut known = own.never_happens();
-    if !has_concurrent_puts(run) {
-        known.extend(own.lack_of_overlap(goal.verdict.goal.flag()));
+    if !run.has_concurrent_puts() {
+        known.extend(own.space.lack_of_overlap(goal.verdict.goal.flag()));
     }
     why != known.join("; ")
 }
@@ -250,8 +248,5 @@ fn only_empties(own: &Report, neighbour: &Report, goal: &Reasons) -> bool {
 /// Returns the conclusion of `report` on the property or outcome named `goal`. It builds only this
 /// one conclusion, because the caveats of each conclusion need further searches.
 fn verdict_on(report: &Report, goal: &str) -> Option<Conclusion> {
-    if let Some(property) = report.judgements.iter().find(|it| it.property.name() == goal) {
-        return Some(conclusion_on(report, property));
-    }
-    report.outcomes().iter().find(|it| it.claim.name == goal).map(conclusion_of_line)
+    report.asked().find(|finding| finding.name == goal).map(|finding| report.conclusion(finding))
 }

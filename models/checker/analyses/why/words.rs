@@ -3,8 +3,8 @@
 use super::neighbours::{fetching_first, majorities, present, protections};
 use super::price::{cost, denial, failing_requests, lost_overlap};
 use super::{Reason, Reasons, open_choices};
+use crate::check::Conclusion;
 use crate::check::Status;
-use crate::check::internal::Conclusion;
 use crate::cluster_model::numbers::counted;
 use crate::scenario::{Choice, Scenario};
 use dynamo_protocol::words::listed;

@@ -9,9 +9,9 @@ use crate::check::monitor::{broken_in, outcomes_of};
 use crate::check::planning::goal::Goal;
 use crate::check::{Report, Status};
 use crate::cluster_model::ClusterModel;
-use crate::cluster_model::internal::{actions_after_setup, labelled, model_like};
+use crate::cluster_model::model_like;
 use crate::cluster_model::numbers::counted;
-use crate::scenario::internal::{OPEN, brief_line};
+use crate::scenario::{OPEN, brief_line};
 use crate::scenario::{Scenario, Sought};
 use crate::trace::{Trace, varied_model_for};
 use std::collections::BTreeSet;
@@ -48,12 +48,12 @@ impl Caption {
             // Steps are counted from 1, so the number 0 names no step.
             if number > 0 {
                 let step = &run.steps[number - 1];
-                steps.push((number, labelled(&run.model, &run.words(step))));
+                steps.push((number, run.model.labelled(&run.words(step))));
             }
         }
         Some(Caption {
-            answer: labelled(&run.model, &conclusion.answer()),
-            cause: labelled(&run.model, &explanation.text()),
+            answer: run.model.labelled(&conclusion.answer()),
+            cause: run.model.labelled(&explanation.text()),
             steps,
         })
     }
@@ -68,19 +68,19 @@ fn conclusion_to_show(run: &Trace, preferred_line: Option<usize>) -> Option<Conc
     {
         let outcome = Sought::Line(index);
         let model = model_like(&run.model, &run.model.scenario().clone().seeking(outcome)).ok()?;
-        let report = report_without_searches(&model);
+        let report = Report::of(&model);
         return Some(report.conclude(Goal::Outcome(outcome), Status::Reached, Some(run.clone())));
     }
     let violating_run = as_counterexample(run)?;
     let goal = Goal::Violation(violating_run.property?);
-    let report = report_without_searches(&violating_run.model);
+    let report = Report::of(&violating_run.model);
     Some(report.conclude(goal, Status::Refuted, Some(violating_run)))
 }
 
 /// Returns the index of a line of `[outcomes]` that is true at the end of `run`, if there is one.
 /// `preferred_line` comes first, then a line that is claimed never to happen, and then any other.
 fn best_outcome_line(run: &Trace, preferred_line: Option<usize>) -> Option<usize> {
-    let claims = run.model.scenario().outcomes();
+    let claims = &run.model.scenario().outcomes;
     let reached = outcomes_of(run);
     let is_reached = |index: usize| reached.iter().any(|claim| claim.name == claims[index].name);
     let reached_lines = (0..claims.len()).filter(|index| is_reached(*index));
@@ -89,15 +89,6 @@ fn best_outcome_line(run: &Trace, preferred_line: Option<usize>) -> Option<usize
         let is_other_line = Some(*index) != preferred_line;
         (is_other_line, claims[*index].is_possible)
     })
-}
-
-/// Returns a report that has no results. A `Conclusion` can only be built from a report, but a
-/// caption needs no search, because its steps are already known.
-fn report_without_searches(model: &ClusterModel) -> Report {
-    let searches = [None, None];
-    let judgements = Vec::new();
-    let methods = Vec::new();
-    Report::of(model, searches, judgements, methods)
 }
 
 /// Returns `run` as a counterexample to a property that is false at its end, if there is one. In
@@ -111,7 +102,7 @@ fn as_counterexample(run: &Trace) -> Option<Trace> {
     let property = *broken_in(run, run.steps.len()).first()?;
     let variant = run.model.variant().clone();
     let model = varied_model_for(run.model.scenario(), variant, Some(property)).ok()?;
-    Some(Trace::new(&model, Some(property), &actions_after_setup(run)))
+    Some(Trace::new(&model, Some(property), &run.actions_after_setup()))
 }
 
 /// Describes the cluster in one line, such as `3 nodes, N=3 R=1 W=2, strict quorum`.
@@ -130,7 +121,7 @@ impl Conclusion {
     /// expects no particular verdict.
     pub fn is_question_of(&self, scenario: &Scenario) -> bool {
         if let Some(index) = self.outcome_line() {
-            return scenario.outcomes().get(index).is_some_and(|claim| claim.expected() == OPEN);
+            return scenario.outcomes.get(index).is_some_and(|claim| claim.expected() == OPEN);
         }
         let no_expectation = None;
         self.property()

@@ -8,8 +8,8 @@
 use crate::guarantees::Promise;
 use crate::guarantees::proved::theorems_for;
 use crate::guarantees::settled::settled;
-use crate::scenario::internal::{Down, all_nodes, has_chosen_clients, is_calm};
 use crate::scenario::{Cluster, FaultCounts, Property, Quorum, Scenario, Versioning};
+use crate::scenario::{Down, all_nodes, has_chosen_clients, is_calm};
 
 /// The warning for a property of which it is not known whether other clients can break it.
 const MAY_BREAK: &str = "other clients may break it: ask `dynamo promises`";
@@ -75,7 +75,7 @@ fn warning_from_known_answers(scenario: &Scenario, promise: Promise) -> Option<S
     // Count the faults that can happen together. Each node that is down from the start is one more.
     let none_spent = FaultCounts::default();
     let allowed_faults = faults.left(none_spent);
-    let down_nodes = Down::of(faults).nodes().count() as u8;
+    let down_nodes = faults.down.nodes().count() as u8;
     let total_limit = faults.total.unwrap_or(u8::MAX);
     let max_faults = allowed_faults.total().min(total_limit) + down_nodes;
 

@@ -6,14 +6,15 @@
 //! condition has the limits of all those checks.
 
 use super::conclusion::Conclusion;
+use crate::check::monitor::UserProperties;
 use crate::check::planning::goal::Goal;
+use crate::check::planning::query::GoalGroup;
 use crate::check::{Finding, Report, Status};
 use crate::cluster_model::{Action, ClusterModel};
 use crate::scenario::Fault;
 use crate::search::Exploration;
 use crate::trace::Trace;
-use std::collections::BTreeSet;
-use std::fmt;
+use std::sync::Arc;
 
 /// A remark for the Explorer, in which a user can choose other steps than those of the shown trace.
 /// The clients there only repeat the requests of that trace, and do not execute the user's code.
@@ -34,7 +35,7 @@ pub(crate) struct ShownRun {
 /// clause that says how much was searched.
 pub(crate) type Open = (&'static str, String);
 
-/// The result for one condition that a user has stated about their own client code.
+/// What the checks have shown about one condition on a user's own client code.
 #[derive(Default)]
 pub(crate) struct Condition {
     pub(crate) name: &'static str,
@@ -50,9 +51,9 @@ pub(crate) struct Condition {
     /// A sentence on what the verdict assumes if there is no counterexample or example, such as
     /// that the cluster behaves like a regular register.
     pub(crate) basis: Option<&'static str>,
-    /// The reports of the checks on which the verdict rests. Each has ruled out answers of the
+    /// The findings of the checks on which the verdict rests. Each has ruled out answers of the
     /// cluster that would give a counterexample or an example.
-    pub(crate) bases: Vec<Report>,
+    pub(crate) bases: Vec<Finding>,
     /// Why the verdict is inconclusive, if it is.
     pub(crate) open: Option<Open>,
     /// The words for a bound that the user has set, such as ` with up to 1 failed request`.
@@ -63,46 +64,6 @@ pub(crate) struct Condition {
     /// verdict. Each comes with the kind of fault that would add it to the scenario, if there is
     /// one.
     pub(crate) gaps: Vec<(&'static str, Option<Fault>)>,
-}
-
-/// The part of a report that has the results for the conditions on a user's own client code.
-#[derive(Clone, Default)]
-pub(crate) struct Combined {
-    /// The plain result for each condition.
-    pub(crate) findings: Vec<Finding>,
-    /// The verdict on each condition, with the texts that say what limits it.
-    pub(crate) conclusions: Vec<Conclusion>,
-    /// The reports of the checks behind all verdicts that have no counterexample or example.
-    pub(crate) bases: Vec<Report>,
-    /// The failures of real clients that the scenario leaves out, although they could change a
-    /// verdict. Each comes with the kind of fault that would add it, if there is one.
-    pub(crate) gaps: BTreeSet<(&'static str, Option<Fault>)>,
-    /// Describes the clients, as in `3 clients with up to 2 requests each`. The report prints this
-    /// in the line that says what was checked.
-    pub(crate) clients: String,
-}
-
-impl fmt::Debug for Combined {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.findings.fmt(f)
-    }
-}
-
-impl Condition {
-    /// Returns the plain result for this condition: its name, its status and its trace.
-    fn finding(&self) -> Finding {
-        let status = if self.run.is_some() {
-            if self.is_wanted { Status::Reached } else { Status::Refuted }
-        } else if self.open.is_some() {
-            Status::Inconclusive
-        } else if self.is_wanted {
-            Status::Unreachable
-        } else {
-            Status::Holds
-        };
-        let trace = self.run.as_ref().map(|run| run.trace.clone());
-        Finding { name: self.name, status, trace, cleared: Vec::new() }
-    }
 }
 
 impl Conclusion {
@@ -119,7 +80,7 @@ impl Report {
     /// Frees the cached node steps of all models in this report. This saves memory, because a check
     /// of a user's client code keeps many reports.
     pub(crate) fn forget_steps(&self) {
-        self.placed.models.iter().for_each(ClusterModel::forget_steps);
+        self.space.placed.models.iter().for_each(ClusterModel::forget_steps);
     }
 
     /// Builds the report on a user's client code from the results of its `conditions`. `model` is
@@ -131,64 +92,55 @@ impl Report {
         counts: Exploration<Action>,
         clients: String,
     ) -> Report {
-        let mut combined = Combined { clients, ..Combined::default() };
-        // A verdict with a counterexample or an example is certain. Only the other verdicts depend
-        // on what the checks have covered.
-        for condition in conditions.iter().filter(|condition| condition.run.is_none()) {
-            combined.bases.extend_from_slice(&condition.bases);
-            combined.gaps.extend(&condition.gaps);
-        }
-        combined.findings = conditions.iter().map(Condition::finding).collect();
-
-        // Start from a report that has no searches and no verdicts on built-in properties.
-        let searches = [None, None];
-        let judgements = Vec::new();
-        let methods = Vec::new();
-        let mut report = Report::of(model, searches, judgements, methods);
-        report.main = Some(counts);
-        // `conclusion_of` reads the limits of the verdicts from `report.combined`. So store a copy
-        // without conclusions first, and replace it when the conclusions are built.
-        report.combined = Some(Box::new(combined.clone()));
+        let mut report = Report::of(model);
+        report.passes.push((GoalGroup::Main, counts));
+        report.application = Some(clients);
         for condition in conditions {
-            combined.conclusions.push(report.conclusion_of(condition));
+            let Condition { name, is_wanted, .. } = condition;
+            let goal = Goal::User { name, is_wanted, is_liveness: false };
+            let trace = condition.run.as_ref().map(|run| run.trace.clone());
+            let is_open = trace.is_none() && condition.open.is_some();
+            let status = if is_open { Status::Inconclusive } else { goal.status(trace.is_some()) };
+            let finding = Finding::new(goal, &report.space, status, trace);
+            report.findings.push(Finding { condition: Some(Arc::new(condition)), ..finding });
         }
-        report.combined = Some(Box::new(combined));
         report
     }
+}
 
-    /// Builds the verdict on one condition of a user's client code, with everything that limits it.
-    fn conclusion_of(&self, condition: Condition) -> Conclusion {
-        let finding = condition.finding();
-        let goal =
-            Goal::User { name: condition.name, is_wanted: condition.is_wanted, is_liveness: false };
-        let mut conclusion = self.conclude(goal, finding.status, finding.trace);
+impl Condition {
+    /// Adds to `conclusion` what the checks of the user's client code have shown.
+    pub(super) fn describe(&self, conclusion: &mut Conclusion) {
         // If there is a counterexample or an example, it only remains to describe it.
-        if let Some(run) = condition.run {
-            conclusion.requests = run.requests;
-            conclusion.words = run.results;
+        if let Some(run) = &self.run {
+            conclusion.requests = run.requests.clone();
+            conclusion.words = run.results.clone();
             conclusion.remarks.push(OFF_THE_RUN.into());
-            return conclusion;
+            return;
         }
         // The verdict is also vacuous if one of the checks behind it is vacuous, for example
         // because a fault of the scenario never happens there.
-        let why_a_base_is_vacuous =
-            || condition.bases.iter().find_map(|base| base.why_user_goal_is_empty(goal));
-        conclusion.empty = condition.empty.or_else(why_a_base_is_vacuous);
+        let goal = conclusion.goal;
+        let why_a_base_is_vacuous = || {
+            self.bases.iter().find_map(|base| {
+                base.space.why_user_goal_is_empty(goal, &UserProperties::default())
+            })
+        };
+        conclusion.empty = self.empty.clone().or_else(why_a_base_is_vacuous);
         // If the verdict is inconclusive, say which limit was hit and how much was searched.
-        if let Some((limit, searched)) = condition.open {
+        if let Some((limit, searched)) = self.open.clone() {
             conclusion.limit = Some(limit);
             conclusion.searched = Some(searched);
-            conclusion.requests = condition.unconfirmed;
-            return conclusion;
+            conclusion.requests = self.unconfirmed.clone();
+            return;
         }
         // The condition holds, or is unreachable. Add what that verdict assumes, the user's bounds,
         // and a warning if some check has skipped placements of the keys on the ring.
-        conclusion.words = condition.basis.unwrap_or_default().into();
-        conclusion.scope += &condition.scope;
-        if let Some(base) = condition.bases.iter().find(|base| base.placed.missed > 0) {
+        conclusion.words = self.basis.unwrap_or_default().into();
+        conclusion.scope += &self.scope;
+        if let Some(base) = self.bases.iter().find(|base| base.space.placed.missed > 0) {
             conclusion.scope += " in the searched placements";
-            conclusion.placement = base.placement_caveat();
+            conclusion.placement = base.space.placement_caveat();
         }
-        conclusion
     }
 }

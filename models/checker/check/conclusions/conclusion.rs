@@ -8,17 +8,14 @@
 //! The first half of this file turns a `Conclusion` into text. The second half builds conclusions
 //! from a `Report`.
 
-use super::empty::has_sought_all_witnesses;
 use super::known::{Theorem, searched};
 use crate::check::planning::goal::{Goal, mechanisms};
 use crate::check::searching::follow_ups::Elsewhere;
-use crate::check::{
-    Finding, Judgement, Outcome, OutcomeList, OutcomeVerdict, Report, Status, with_delays,
-};
-use crate::cluster_model::internal::{Explanation, kept_session, unnoticed_crash};
+use crate::check::{Finding, Outcome, Report, Status, with_delays};
 use crate::cluster_model::numbers::counted;
-use crate::scenario::internal::{self, in_words, sought_line};
-use crate::scenario::{ClientOutcome, Mechanism, Property, Scenario, Sought};
+use crate::cluster_model::{Explanation, kept_session, unnoticed_crash};
+use crate::scenario::{ClientOutcome, Mechanism, Property, Scenario};
+use crate::scenario::{in_words, sought_line};
 use crate::trace::Trace;
 use dynamo_protocol::words::listed;
 use std::fmt;
@@ -45,7 +42,7 @@ pub struct Conclusion {
     /// text for each request of the counterexample or example.
     pub(super) requests: Vec<String>,
     /// If the goal is a line of `[outcomes]`, these are the answers that the line asks about.
-    line: Option<&'static ClientOutcome>,
+    line: Option<ClientOutcome>,
     /// The words that restrict a verdict that has no counterexample or example, such as ` with up
     /// to 1 delay`.
     pub(super) scope: String,
@@ -107,11 +104,7 @@ impl Conclusion {
 
     /// The verdict in one word, as in JSON.
     pub fn word(&self) -> &'static str {
-        match (self.goal, self.status) {
-            (Goal::Outcome(_), Status::Reached) => "possible",
-            (Goal::Outcome(_), Status::Unreachable) => "never",
-            (_, status) => status.name(),
-        }
+        self.goal.word(self.status)
     }
 
     /// Returns the opposite verdict in one word, such as `refuted` for a property that holds.
@@ -225,7 +218,7 @@ impl Conclusion {
     pub fn explanation(&self) -> Option<Explanation> {
         let run = self.run.as_ref()?;
         let is_property_or_outcome = self.goal.has_flag();
-        if is_property_or_outcome { Some(Explanation::of(run, self.line)) } else { None }
+        if is_property_or_outcome { Some(Explanation::of(run, self.line.as_ref())) } else { None }
     }
 
     /// The text of [`Conclusion::explanation`]. `None` if there is nothing to say.
@@ -315,32 +308,6 @@ fn each_once(sentences: impl Iterator<Item = String>) -> Vec<String> {
     distinct
 }
 
-/// Returns the verdict on one line of `[outcomes]`, with everything that limits it.
-pub fn conclusion_of_line(verdict: &OutcomeVerdict) -> Conclusion {
-    // Each line has a report of its own, whose scenario records which line was searched for.
-    let report = &verdict.search.report;
-    let goal = Goal::Outcome(report.model.scenario().sought().unwrap_or(Sought::Unlisted));
-    report.conclusion(goal, verdict.finding.clone(), verdict.outcome())
-}
-
-/// Returns the verdict on one built-in property of `report`, with everything that limits it.
-pub fn conclusion_on(report: &Report, judgement: &Judgement) -> Conclusion {
-    let goal = Goal::Violation(judgement.property);
-    report.conclusion(goal, report.finding_of(judgement), judgement.outcome())
-}
-
-/// Returns the verdict on the question whether the clients can get any answers that `list` lacks.
-pub fn conclusion_of_list(list: &OutcomeList) -> Conclusion {
-    let report = &list.search.report;
-    let goal = Goal::Outcome(Sought::Unlisted);
-    // The model records a reached outcome as a violation of a stand-in property, `goal.flag()`. If
-    // that property holds, no unlisted outcome can happen.
-    let status = if report.holds(goal.flag()) { Status::Unreachable } else { Status::Inconclusive };
-    let name = goal.name(report.model.scenario());
-    let finding = Finding { name, status, trace: None, cleared: list.search.cleared() };
-    report.conclusion(goal, finding, status.outcome())
-}
-
 /// Returns the meaning of a verdict as a clause, such as `a get is stale`. `run` is the verdict's
 /// counterexample or example. The result has no text if the goal has no such clause.
 fn meaning_of_verdict(
@@ -367,39 +334,25 @@ fn meaning_of_verdict(
 }
 
 impl Report {
-    /// Returns all verdicts of this report, in this order: built-in properties, properties that the
-    /// user has written in Rust, example runs of mechanisms, lines of `[outcomes]`, and conditions
-    /// on the user's client code.
-    pub(crate) fn conclusions(&self) -> Vec<Conclusion> {
-        let mut conclusions = Vec::new();
-        for judgement in &self.judgements {
-            conclusions.push(conclusion_on(self, judgement));
-        }
-        for result in &self.user_goals.results {
-            let outcome = result.finding.status.outcome();
-            conclusions.push(self.conclusion(result.goal, result.finding.clone(), outcome));
-        }
-        conclusions.extend(self.outcomes.iter().map(conclusion_of_line));
-        if let Some(combined) = &self.combined {
-            conclusions.extend_from_slice(&combined.conclusions);
-        }
-        conclusions
+    /// Returns each verdict with its limits, in the form that every front end shows.
+    pub fn conclusions(&self) -> Vec<Conclusion> {
+        self.findings.iter().map(|finding| self.conclusion(finding)).collect()
     }
 
-    /// Builds the conclusion on `goal` from the plain result in `finding`, and adds the limits that
-    /// this report knows. `outcome` says whether the verdict is the expected one.
-    pub(crate) fn conclusion(&self, goal: Goal, finding: Finding, outcome: Outcome) -> Conclusion {
-        let Finding { name, status, trace: run, cleared } = finding;
+    /// Returns the verdict of `finding`, with everything that limits it.
+    pub fn conclusion(&self, finding: &Finding) -> Conclusion {
+        let Finding { goal, status, ref space, .. } = *finding;
+        let run = finding.trace.clone();
         // An example of several protocol mechanisms is named after all of them.
         let name = if let Goal::Example(bit_set) = goal {
             listed(mechanisms(bit_set), " and ")
         } else {
-            name.into()
+            finding.name.clone()
         };
-        let scenario = self.model.scenario();
-        let line = sought_line(scenario);
+        let scenario = space.scenario();
+        let line = sought_line(scenario).cloned();
         let words = meaning_of_verdict(goal, status, run.as_ref(), scenario);
-        let mut remarks = internal::remarks(scenario);
+        let mut remarks = crate::scenario::remarks(scenario);
         remarks.extend(run.as_ref().and_then(unnoticed_crash));
         // Start with a conclusion that has no limits. The code below adds those that apply.
         let mut conclusion = Conclusion {
@@ -407,14 +360,14 @@ impl Report {
             name,
             status,
             run,
-            outcome,
+            outcome: finding.outcome(),
             remarks,
             words,
             requests: Vec::new(),
             line,
             scope: String::new(),
             empty: None,
-            is_vacuity_certain: has_sought_all_witnesses(self),
+            is_vacuity_certain: space.has_sought_all_witnesses(),
             untried: Vec::new(),
             elsewhere: None,
             placement: None,
@@ -423,14 +376,17 @@ impl Report {
             limit: None,
             searched: None,
             theorem: None,
-            delays: scenario.delays(),
+            delays: scenario.search.delays,
         };
         if status == Status::Inconclusive {
-            conclusion.limit = Some(self.limited_by().unwrap_or("a limit"));
-            conclusion.searched = searched(goal, &cleared);
-            conclusion.theorem = Theorem::of(scenario, goal, self.details.followed_steps);
+            conclusion.limit = Some(self.limit_in(space).unwrap_or("a limit"));
+            conclusion.searched = searched(goal, &finding.cleared);
+            conclusion.theorem = Theorem::of(scenario, goal, self.followed_steps);
         } else if status.has_no_run() {
-            self.add_limits_to_conclusion(&mut conclusion);
+            self.add_limits_to_conclusion(finding, &mut conclusion);
+        }
+        if let Some(condition) = &finding.condition {
+            condition.describe(&mut conclusion);
         }
         conclusion
     }
@@ -438,18 +394,19 @@ impl Report {
     /// Adds everything that limits a verdict for which no counterexample or example was found, such
     /// as "holds" or "never": the bounds of the search, the behaviours of real nodes that it left
     /// out, and the reasons why the verdict may be vacuously true.
-    fn add_limits_to_conclusion(&self, conclusion: &mut Conclusion) {
-        let scenario = self.model.scenario();
+    fn add_limits_to_conclusion(&self, finding: &Finding, conclusion: &mut Conclusion) {
+        let Finding { space, variations, .. } = finding;
+        let scenario = space.scenario();
         let is_property_or_outcome = conclusion.goal.has_flag();
         // The scenario may bound the number of late messages. If the deciding search did not need
         // that bound, the verdict does not name it.
-        if is_property_or_outcome && let Some(method) = self.method(conclusion.goal.flag()) {
+        if is_property_or_outcome && let Some(method) = finding.method {
             conclusion.delays = method.bound(scenario);
         }
         if let Some(delays) = conclusion.delays {
             conclusion.scope += &format!(" {}", with_delays(delays));
         }
-        let continues_saved_trace = self.details.has_past;
+        let continues_saved_trace = space.has_past;
         if continues_saved_trace {
             conclusion.scope += " from here";
             // This check covers only the continuations of one saved trace. An outcome that the
@@ -458,28 +415,26 @@ impl Report {
                 conclusion.outcome = Outcome::AsExpected;
             }
         }
-        if self.placed.missed > 0 {
+        if space.placed.missed > 0 {
             conclusion.scope += " in the searched placements";
         }
-        conclusion.placement = self.placement_caveat();
-        conclusion.gaps = self.gaps();
+        conclusion.placement = space.placement_caveat();
+        conclusion.gaps = self.gaps_of(finding);
         // An outcome may be impossible only because the clients keep their sessions.
-        if let Some(answers) = conclusion.line
-            && let Some(remark) = kept_session(&self.model, answers)
+        if let Some(answers) = &conclusion.line
+            && let Some(remark) = kept_session(space.model(), answers)
         {
             conclusion.remarks.push(remark.into());
         }
-        conclusion.untried.extend(internal::lack_of_nodes(scenario));
+        conclusion.untried.extend(crate::scenario::lack_of_nodes(scenario));
         // The remaining limits are known only for built-in properties and for outcomes.
         if !is_property_or_outcome {
-            conclusion.empty = self.why_user_goal_is_empty(conclusion.goal);
+            conclusion.empty = space.why_user_goal_is_empty(conclusion.goal, &self.own_properties);
             return;
         }
 
-        // The report stores its results by property. For an outcome, it uses a stand-in property.
-        let result_key = conclusion.goal.flag();
-        conclusion.empty = self.why_empty(result_key);
-        conclusion.larger = self.follow_ups.larger.clone();
+        conclusion.empty = finding.why_empty();
+        conclusion.larger = variations.larger.clone();
         // Warn if other clients might break the property. A vacuous verdict has a warning already.
         if let Some(property) = conclusion.property()
             && conclusion.empty.is_none()
@@ -489,15 +444,14 @@ impl Report {
 
         // After the verdicts, short extra searches may have tried skewed clocks, late puts and
         // other owners of the key. Name each of these changes that reverses the verdict.
-        let skew_reverses_verdict = self.follow_ups.with_skew.get(&result_key) == Some(&false);
-        if skew_reverses_verdict {
+        if variations.holds_with_skew == Some(false) {
             conclusion.untried.push(format!("it is {} if clocks disagree", conclusion.opposite()));
         }
-        if self.follow_ups.needs_late_put {
+        if variations.needs_late_put {
             let late = "if a put arrives after its client has given up (--with late-puts)";
             conclusion.untried.push(format!("it is {} {late}", conclusion.opposite()));
         }
-        match self.follow_ups.elsewhere.get(&result_key) {
+        match &variations.elsewhere {
             // Nothing is known about other owners.
             None => {}
             // The verdict is the same whichever nodes own the key, so it needs no such caveat.
@@ -509,14 +463,6 @@ impl Report {
     /// Builds a conclusion from a `status` and a `trace` that do not come from this report's own
     /// searches. The conclusion still gets the limits that this report knows.
     pub(crate) fn conclude(&self, goal: Goal, status: Status, trace: Option<Trace>) -> Conclusion {
-        let finding =
-            Finding { name: goal.name(self.model.scenario()), status, trace, cleared: Vec::new() };
-        self.conclusion(goal, finding, status.outcome())
-    }
-
-    /// Returns the properties that the user has written in Rust and added to the check.
-    #[cfg(feature = "stateright")]
-    pub(crate) fn own_properties(&self) -> &crate::check::monitor::UserProperties {
-        &self.user_goals.properties
+        self.conclusion(&Finding::new(goal, &self.space, status, trace))
     }
 }

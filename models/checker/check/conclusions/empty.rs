@@ -12,44 +12,69 @@
 //! One example run is enough for an event, whichever nodes own the keys in that run. But `down = 1`
 //! makes a claim for each node that can be down, so each choice of that node needs its own example.
 
-use crate::check::Report;
-use crate::check::monitor::Monitor;
+use crate::check::monitor::{Monitor, UserProperties};
 use crate::check::planning::goal::Goal;
-use crate::cluster_model::internal::{decided_by_setup, premises_of};
+use crate::check::space::SearchSpace;
+use crate::check::{Finding, Report};
 use crate::cluster_model::placements::has_changes;
 use crate::cluster_model::{ClusterModel, Demand};
-use crate::scenario::internal::Down;
-use crate::scenario::internal::NodeNumbers;
+use crate::cluster_model::{decided_by_setup, premises_of};
+use crate::scenario::Down;
+use crate::scenario::NodeNumbers;
 use crate::scenario::{Property, Versioning};
 
-impl Report {
-    /// If `property` holds only because nothing can break it, returns the reasons, such as "no
-    /// client reads after its own write". The reasons include those of [`Report::never_happens`].
-    pub fn why_empty(&self, property: Property) -> Option<String> {
-        if !self.holds(property) {
+impl Finding {
+    /// If a property holds or an outcome never happens only because nothing can change that,
+    /// returns the reasons, such as "no client reads after its own write". The reasons include those
+    /// of [`Report::never_happens`].
+    pub fn why_empty(&self) -> Option<String> {
+        if !self.status.has_no_run() || !self.goal.has_flag() {
             return None;
         }
-        let mut reasons = self.never_happens();
-        reasons.extend(self.missing_premise(property));
+        let mut reasons = self.space.never_happens();
+        reasons.extend(self.missing_premise());
         join_reasons(&reasons)
+    }
+
+    /// Returns the part of [`Finding::why_empty`] that is specific to this goal, such as a
+    /// precondition that no run meets.
+    pub fn missing_premise(&self) -> Option<String> {
+        let is_flagged = self.status.has_no_run() && self.goal.has_flag();
+        if is_flagged { self.space.missing_premise(self.goal.flag()) } else { None }
+    }
+}
+
+impl Report {
+    /// Returns [`Finding::why_empty`] for `property`.
+    pub fn why_empty(&self, property: Property) -> Option<String> {
+        self.property(property)?.why_empty()
     }
 
     /// Returns one sentence for each event that the scenario asks for, but that happens in no run.
     /// Such an event is a command, a client's step that waits for another step, a kind of fault, or
     /// the effect of an optional setting.
     pub fn never_happens(&self) -> Vec<String> {
-        let required_events = Demand::of_scenario(&self.model);
+        self.space.never_happens()
+    }
+
+    /// Whether each event of [`Report::never_happens`] is certain never to happen. If a limit
+    /// stopped the search for such an event, the report can only say that a verdict may be vacuous.
+    pub fn has_sought_all_witnesses(&self) -> bool {
+        self.space.has_sought_all_witnesses()
+    }
+}
+
+impl SearchSpace {
+    fn never_happens(&self) -> Vec<String> {
+        let required_events = Demand::of_scenario(self.model());
         required_events.filter_map(|event| self.describe_missing_event(event)).collect()
     }
 
-    /// If `property` holds only vacuously, returns the reason that is specific to this property,
-    /// such as a precondition that no run meets. [`Report::why_empty`] adds the reasons that
-    /// concern all properties.
-    #[doc(hidden)]
-    pub fn missing_premise(&self, property: Property) -> Option<String> {
-        if !self.holds(property) {
-            return None;
-        }
+    pub(super) fn has_sought_all_witnesses(&self) -> bool {
+        self.unmet().iter().all(|(_, missing)| missing.is_certain)
+    }
+
+    fn missing_premise(&self, property: Property) -> Option<String> {
         // A layout change that moves no key tests nothing of safety. It still tests convergence,
         // which also requires that all nodes agree on the layout.
         if let Some(reason) = self.idle_change()
@@ -69,7 +94,7 @@ impl Report {
             return Some(reason);
         }
         // A violation may need an event that happens in no run, such as a read after a write.
-        for precondition in premises_of(&self.model, property) {
+        for precondition in premises_of(self.model(), property) {
             if let Some(reason) = self.describe_missing_event(precondition) {
                 return Some(reason);
             }
@@ -83,7 +108,7 @@ impl Report {
     /// Last-writer-wins always loses one of two concurrent acknowledged puts. So if the property
     /// holds, the scenario has no such puts, and the check need not search for an example of them.
     pub(crate) fn lack_of_overlap(&self, property: Property) -> Option<String> {
-        let versioning = self.model.scenario().cluster.versioning;
+        let versioning = self.scenario().cluster.versioning;
         if versioning == Versioning::LastWriterWins && property == Property::NoLostWrite {
             Some("no concurrent write was tried, and last-writer-wins can lose one".into())
         } else {
@@ -94,7 +119,11 @@ impl Report {
     /// Returns the reasons why a property that a user has written in Rust holds only vacuously, or
     /// `None` if there is no such reason. A liveness property is also vacuous if its condition is
     /// already true in the initial state.
-    pub(crate) fn why_user_goal_is_empty(&self, goal: Goal) -> Option<String> {
+    pub(crate) fn why_user_goal_is_empty(
+        &self,
+        goal: Goal,
+        own: &UserProperties,
+    ) -> Option<String> {
         let mut reasons = self.never_happens();
         reasons.extend(self.idle_change());
         if let Goal::User { name, is_liveness: true, .. } = goal {
@@ -102,8 +131,7 @@ impl Report {
             // `Monitor` starts in that state, and `is_met` says that the invariant is violated.
             let violation = Goal::User { name, is_wanted: false, is_liveness: false };
             let is_true_at_start = |model| {
-                Monitor::new(violation, model, &self.user_goals.properties)
-                    .is_some_and(|monitor| !monitor.is_met())
+                Monitor::new(violation, model, own).is_some_and(|monitor| !monitor.is_met())
             };
             if self.placed.models.iter().all(is_true_at_start) {
                 reasons.push("it is true from the start".into());
@@ -116,13 +144,13 @@ impl Report {
     /// that says so. Returns `None` if some operator command is accepted in no run, because that
     /// explains better why the change tests nothing.
     fn idle_change(&self) -> Option<String> {
-        if !has_changes(self.model.scenario()) {
+        if !has_changes(self.scenario()) {
             return None;
         }
         if self.placed.models.iter().any(ClusterModel::moves_a_key) {
             return None;
         }
-        for event in Demand::of_scenario(&self.model) {
+        for event in Demand::of_scenario(self.model()) {
             let is_command = matches!(event, Demand::Order(..));
             if is_command && self.describe_missing_event(event).is_some() {
                 return None;
@@ -135,7 +163,7 @@ impl Report {
     /// looked for a run with that event and has found none.
     fn describe_missing_event(&self, event: Demand) -> Option<String> {
         let mut reasons = Vec::new();
-        for (down, missing) in &self.follow_ups.unmet {
+        for (down, missing) in self.unmet() {
             if missing.demand == event {
                 reasons.push((*down, missing.to_string()));
             }
@@ -148,7 +176,7 @@ impl Report {
     /// reason, as in `with n1 down, ...`.
     fn first_reason_with_down_nodes(&self, reasons: Vec<(Down, String)>) -> Option<String> {
         let (down, reason) = reasons.first()?;
-        let down_nodes = NodeNumbers::of(self.model.scenario()).down(*down);
+        let down_nodes = NodeNumbers::of(self.scenario()).down(*down);
         let each_choice_has_a_reason = reasons.len() == self.placed.choices().len();
         if each_choice_has_a_reason {
             Some(reason.clone())
@@ -161,11 +189,4 @@ impl Report {
 /// Joins `reasons` with semicolons. Returns `None` if there are no reasons.
 fn join_reasons(reasons: &[String]) -> Option<String> {
     if reasons.is_empty() { None } else { Some(reasons.join("; ")) }
-}
-
-/// Whether each event for which the check found no example run (no *witness*) is certain never to
-/// happen. If a limit stopped one of those searches, the event may still be possible. The report
-/// can then only say that a verdict may be vacuous.
-pub fn has_sought_all_witnesses(report: &Report) -> bool {
-    report.follow_ups.unmet.iter().all(|(_, missing)| missing.is_certain)
 }

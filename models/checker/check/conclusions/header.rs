@@ -6,10 +6,8 @@
 use crate::check::{Report, with_delays};
 use crate::cluster_model::Kind;
 use crate::cluster_model::numbers::counted;
-use crate::scenario::internal::{
-    Down, NodeNumbers, Task::Command, Task::Request, is_calm, written,
-};
-use crate::scenario::{Batches, Fault, FaultMode, Membership, Property, Scenario, Versioning};
+use crate::scenario::{Batches, Fault, FaultSwitch, Membership, Property, Scenario, Versioning};
+use crate::scenario::{Down, NodeNumbers, Task::Command, Task::Request, is_calm, written};
 use dynamo_protocol::ids::NodeId;
 
 /// The text of the row `stamps` if a coordinator may raise the timestamp of a write.
@@ -69,16 +67,29 @@ impl Report {
     pub fn bounds(&self) -> String {
         let nodes = counted(self.model.scenario().cluster.nodes.into(), "node");
         let is_brief = false;
-        format!("{nodes}, {}", self.bounds_of_runs(is_brief))
+        format!("{nodes}, {}", self.describe_runs(is_brief))
+    }
+
+    /// Describes what limits the checked runs: the keys, the clients and the faults. This is
+    /// [`Report::bounds`] without the number of nodes.
+    pub fn bounds_of_runs(&self) -> String {
+        let is_brief = false;
+        self.describe_runs(is_brief)
+    }
+
+    /// Like [`Report::bounds_of_runs`], but without the state-space reductions and the steps of the setup.
+    pub fn brief_bounds(&self) -> String {
+        let is_brief = true;
+        self.describe_runs(is_brief)
     }
 
     /// Describes what limits the checked runs besides the cluster: the keys, the clients and the
     /// faults. With `is_brief`, the text omits the state-space reductions and the steps of the
     /// scenario's setup.
-    pub(crate) fn bounds_of_runs(&self, is_brief: bool) -> String {
+    fn describe_runs(&self, is_brief: bool) -> String {
         let scenario = self.model.scenario();
         let mut disturbances = vec![self.possible_faults()];
-        if let Some(delays) = scenario.delays() {
+        if let Some(delays) = scenario.search.delays {
             disturbances.push(format!("runs {}", with_delays(delays)));
         }
         if let Some(membership) = &scenario.membership {
@@ -86,19 +97,19 @@ impl Report {
         }
         // A report on an `Application`, whose clients are the user's own Rust code, combines many
         // checks. Such a report has its own description of the clients.
-        if let Some(combined) = &self.combined {
-            return format!("{}, {}", combined.clients, joined(disturbances, ", "));
+        if let Some(clients) = &self.application {
+            return format!("{clients}, {}", joined(disturbances, ", "));
         }
 
         let mut text = self.describe_keys_and_clients();
         let has_setup = !scenario.setup.is_empty();
         let has_properties = !scenario.expect.is_empty();
-        let seeks_outcome = scenario.sought().is_some();
+        let seeks_outcome = scenario.sought.is_some();
         if has_properties && !has_setup && !seeks_outcome {
             text +=
                 if is_brief { ", a final get" } else { ", then a get once nothing is in flight" };
         }
-        for clause in disturbances.into_iter().chain(self.placements()) {
+        for clause in disturbances.into_iter().chain(self.space.placements()) {
             text += &format!(", {clause}");
         }
         if has_properties && !is_brief {
@@ -143,14 +154,14 @@ impl Report {
         let scenario = self.model.scenario();
         let faults = scenario.faults;
         let mut text = String::new();
-        let down = Down::of(&faults);
+        let down = faults.down;
         if !down.is_none() {
             text += &NodeNumbers::of(scenario).down(down);
             text += " known to be down until the clients have finished, ";
         }
         text += &self.budgets_left();
         if faults.restored_disks {
-            text += if faults.unnoticed {
+            text += if faults.disk_check {
                 ", a crash takes a disk back to its backup, and nobody tells the node"
             } else {
                 ", a crash may take a disk back to an earlier state"
@@ -159,7 +170,7 @@ impl Report {
         if scenario.batches == Batches::Small {
             text += ", one item in each page, batch and leaf";
         }
-        if faults.zones.cuts {
+        if faults.zone_cuts {
             text += ", partitions only between zones";
         }
         if let Some(zone) = scenario.lost_zone() {
@@ -169,13 +180,13 @@ impl Report {
             text += &format!(", {key} expire");
         }
         let has_stamps = scenario.cluster.versioning.has_stamps();
-        for mode in faults.modes() {
-            let has_no_effect = mode == FaultMode::SkewedClocks && !has_stamps;
+        for switch in faults.switches() {
+            let has_no_effect = switch == FaultSwitch::SKEWED_CLOCKS && !has_stamps;
             text += ", ";
             text += if has_no_effect {
                 "clocks that disagree (these versions have no stamps, so it changes nothing)"
             } else {
-                mode.meaning()
+                switch.meaning
             };
         }
         text
@@ -203,11 +214,8 @@ impl Report {
 
     /// Describes the fairness assumption under which `converges` is checked. Returns `None` if
     /// `converges` is not checked.
-    #[doc(hidden)]
     pub fn fairness(&self) -> Option<String> {
-        let is_checked =
-            self.judgements.iter().any(|judgement| judgement.property == Property::Converges);
-        if is_checked { Some(self.model.fairness()) } else { None }
+        self.property(Property::Converges).map(|_| self.model.fairness())
     }
 
     /// Lists what cannot happen in this scenario. The list has each kind of fault that is not
@@ -223,7 +231,6 @@ impl Report {
     }
 
     /// Returns the scenario's title, and below it a table that describes what was checked.
-    #[doc(hidden)]
     pub fn header(&self) -> String {
         let mut text = self.model.scenario().title.clone();
         for (label, row) in self.header_rows() {
@@ -235,7 +242,7 @@ impl Report {
     }
 
     /// Returns the rows of the table that describes what was checked, each with its label.
-    pub(crate) fn header_rows(&self) -> Vec<(Label, String)> {
+    pub fn header_rows(&self) -> Vec<(Label, String)> {
         let scenario = self.model.scenario();
         let cluster = &scenario.cluster;
         let nodes = counted(cluster.nodes.into(), "node");
@@ -275,7 +282,7 @@ impl Report {
                     (0..orders.len()).map(|index| written(scenario, Command(operator, index)));
                 rows.push((Label::Operator, format!("{operator}: {}", joined(commands, ", "))));
             }
-            for owners in self.placed.owners() {
+            for owners in self.space.placed.owners() {
                 rows.push((Label::Owners, owners));
             }
         }

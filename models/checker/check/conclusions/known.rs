@@ -7,8 +7,8 @@
 
 use crate::check::planning::goal::Goal;
 use crate::check::planning::query::Query;
-use crate::check::{Cleared, Outcome, Runs, Verdict, with_delays};
-use crate::cluster_model::internal::Explanation;
+use crate::check::{Cleared, Runs, Status, Verdict, with_delays};
+use crate::cluster_model::Explanation;
 use crate::cluster_model::numbers::grouped;
 use crate::guarantees::proved::{CONVERGENCE, theorems_for};
 use crate::scenario::{Scenario, Sought};
@@ -143,7 +143,7 @@ fn describe_small_change(absence: &str, placement: &Cleared) -> Option<String> {
 #[derive(Clone, Debug)]
 pub struct Known {
     /// The name of the goal, as the user writes it.
-    pub name: &'static str,
+    pub name: String,
     /// The verdict without its caveats. If there is no verdict yet, how far the goal was searched.
     pub words: String,
     /// Whether the goal has no verdict yet.
@@ -175,13 +175,8 @@ impl Query<'_> {
 
     /// Returns the status of `goal`.
     fn known_of(&self, goal: Goal) -> Known {
-        // For every kind of goal, `Refuted` means that a run reaches the goal, and `Holds` means
-        // that no run does. The user reads other words, which depend on the kind of goal.
-        let (word_with_run, word_without_run) = match goal {
-            Goal::Violation(_) | Goal::User { is_wanted: false, .. } => ("refuted", "holds"),
-            Goal::Outcome(_) => ("possible", "never"),
-            _ => ("reached", "unreachable"),
-        };
+        let [word_with_run, word_without_run] =
+            [true, false].map(|has_run| goal.word(goal.status(has_run)));
         let (verdict, method) = self.verdict(goal);
         let is_open = verdict == Verdict::Inconclusive;
         let finished = self.finished_placements(goal);
@@ -203,17 +198,24 @@ impl Query<'_> {
             }
         };
         let surprise = self.surprise(goal);
-        Known { name: goal.name(self.scenario), words, is_open, finished, placements, surprise }
+        Known {
+            name: goal.name(self.scenario).into(),
+            words,
+            is_open,
+            finished,
+            placements,
+            surprise,
+        }
     }
 
     /// Explains the first run that was found for `goal`, if the scenario expects no such run.
     fn surprise(&self, goal: Goal) -> Option<String> {
         let (run, _) = self.runs(goal).next()?;
-        let claims = self.scenario.outcomes();
+        let claims = &self.scenario.outcomes;
         let mut violated_property = None;
         let mut forbidden_outcome = None;
         match goal {
-            Goal::Violation(property) if self.judgement(goal).outcome() == Outcome::Different => {
+            Goal::Violation(property) if goal.expected(self.scenario) == Some(Status::Holds) => {
                 violated_property = Some(property);
             }
             Goal::Outcome(Sought::Line(index)) if claims[index].expected() == "never" => {

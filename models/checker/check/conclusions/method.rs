@@ -1,6 +1,6 @@
 //! Says in one sentence how a check has reached its verdicts.
 
-use crate::check::{Method, Report, Status, Verdict};
+use crate::check::{Finding, Method, Report};
 use crate::cluster_model::numbers::{counted, grouped};
 use std::collections::BTreeSet;
 
@@ -33,9 +33,8 @@ pub fn method_line(report: &Report) -> String {
     let mut text = format!("Searched {} {unit}{colon}{}.", grouped(states), clauses.join(", "));
 
     // The check can also show that an outcome never happens by checking a property that rules the
-    // outcome out. The field `lemma` holds that property. Name each such property once.
-    let ruling_properties =
-        report.outcomes().iter().filter_map(|outcome| outcome.search.report.details.lemma);
+    // outcome out. Name each such property once.
+    let ruling_properties = report.outcomes().iter().filter_map(Finding::lemma);
     for property in BTreeSet::from_iter(ruling_properties) {
         text += &format!(" A \"never\" follows from {property}, which holds.");
     }
@@ -46,16 +45,6 @@ pub fn method_line(report: &Report) -> String {
 /// found. The entry for an inconclusive verdict is `None`. Verdicts with a run are left out,
 /// because the run is their evidence, whichever search found it.
 fn methods_of_verdicts_without_run(report: &Report) -> Vec<Option<Method>> {
-    let mut methods = Vec::new();
-    for judgement in &report.judgements {
-        if !matches!(judgement.verdict, Verdict::Refuted(_)) {
-            methods.push(report.method(judgement.property));
-        }
-    }
-    for outcome in report.outcomes() {
-        if outcome.finding.status != Status::Reached {
-            methods.push(outcome.search.method());
-        }
-    }
-    methods
+    let findings = report.properties().iter().chain(report.outcomes());
+    findings.filter(|finding| finding.trace.is_none()).map(Finding::method).collect()
 }

@@ -1,20 +1,20 @@
 //! Says which placements of the keys a check has covered. A *placement* is one way in which the
 //! ring can assign the keys to nodes.
 
-use crate::check::Report;
-use crate::cluster_model::internal::{has_placements, only_placement, placement_of_run};
+use crate::check::space::SearchSpace;
+use crate::cluster_model::has_placements;
 use crate::cluster_model::numbers::counted;
 use crate::cluster_model::placements::has_changes;
-use crate::scenario::internal::Down;
+use crate::scenario::Down;
 
-impl Report {
+impl SearchSpace {
     /// Returns a sentence that says which placements (assignments of the keys to nodes) were
     /// searched. The sentence limits a verdict such as "holds". Returns `None` if the check has
     /// covered all placements.
     pub(crate) fn placement_caveat(&self) -> Option<String> {
         // A check that continues a saved run keeps the owners and the clocks of that run.
-        if self.details.has_past {
-            return placement_of_run(&self.model);
+        if self.has_past {
+            return self.model().placement_of_run();
         }
         // The scenario may have too many placements to search them all.
         if self.placed.missed > 0
@@ -23,13 +23,13 @@ impl Report {
             return Some(format!("The search covers {covered}."));
         }
         // The check may have tried only one placement, for example because the keys are pinned.
-        only_placement(&self.model)
+        self.model().only_placement()
     }
 
     /// Returns a phrase with the number of placements (assignments of the keys to nodes) that were
     /// checked. Returns `None` if the scenario has only one.
     pub(crate) fn placements(&self) -> Option<String> {
-        let scenario = self.model.scenario();
+        let scenario = self.scenario();
         if !has_placements(scenario) {
             return None;
         }

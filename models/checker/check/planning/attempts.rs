@@ -9,7 +9,7 @@ use super::goal::Goal;
 use super::query::Task;
 use super::record::{End, Plan, Record, Search};
 use crate::cluster_model::Class;
-use crate::cluster_model::internal::coarse_form;
+use crate::cluster_model::coarse_form;
 use crate::search::{Marks, Space};
 use std::collections::BTreeMap;
 

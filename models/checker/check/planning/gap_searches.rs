@@ -41,11 +41,11 @@ pub(crate) fn heartbeats(task: &Task, goal: Goal) -> Option<Plan> {
     let may_reach_fallback = scenario.asks_sloppily() && has_fallback_nodes(task);
     // A "holds" requires the scenario's own bound on delays, or `usual` if the scenario has none.
     let usual = if may_reach_fallback { FALLBACK_DELAYS } else { 1 };
-    let required_delays = scenario.delays().unwrap_or(usual);
+    let required_delays = scenario.search.delays.unwrap_or(usual);
     // Without a bound in the scenario, the searches go on beyond `usual` while they are cheap.
     // `MAX_BUDGET` is the highest bound on delays that a scenario could set.
     let search =
-        task.next_bound(Search::Heartbeats, goal, scenario.delays().unwrap_or(MAX_BUDGET))?;
+        task.next_bound(Search::Heartbeats, goal, scenario.search.delays.unwrap_or(MAX_BUDGET))?;
     let is_required = search.delays() <= Some(required_delays);
     let budget = if task.covers_heartbeats(goal) {
         DISK_CHECK_STATES

@@ -1,7 +1,9 @@
 //! The goals of a check, such as a property to refute or a mechanism to reach. The file also
 //! converts between a list of mechanisms and the search engine's coverage bits.
 
+use crate::check::Status;
 use crate::cluster_model::Class;
+use crate::scenario::OPEN;
 use crate::scenario::{Mechanism, Property, Scenario, Sought};
 use crate::search::Marks;
 
@@ -27,7 +29,7 @@ pub(crate) enum Goal {
 
 impl Goal {
     /// Returns the goal's *flag*: the property that the model notes as violated in a state that
-    /// meets this goal. The public enum `Property` has no variant for an outcome, so an outcome
+    /// meets this goal. An outcome
     /// borrows `linearizable` (see [`Scenario::seeking`]).
     ///
     /// Panics for a user's property and for an example, which the cluster model does not evaluate.
@@ -61,11 +63,55 @@ impl Goal {
         self.has_flag() && self.class() == Class::Safety
     }
 
+    /// Whether a run that meets this goal is an example, and not a counterexample.
+    pub(crate) fn wants_run(self) -> bool {
+        matches!(self, Goal::Outcome(_) | Goal::Example(_) | Goal::User { is_wanted: true, .. })
+    }
+
+    /// Returns the status of this goal if a run meets it (`has_run`), or if certainly none does.
+    pub(crate) fn status(self, has_run: bool) -> Status {
+        match (self.wants_run(), has_run) {
+            (true, true) => Status::Reached,
+            (true, false) => Status::Unreachable,
+            (false, true) => Status::Refuted,
+            (false, false) => Status::Holds,
+        }
+    }
+
+    /// Returns the word that a report prints if this goal has `status`.
+    pub(crate) fn word(self, status: Status) -> &'static str {
+        match (self, status) {
+            (Goal::Outcome(_), Status::Reached) => "possible",
+            (Goal::Outcome(_), Status::Unreachable) => "never",
+            _ => status.name(),
+        }
+    }
+
+    /// Returns the verdict that `scenario` expects on this goal, or `None` if it accepts both.
+    pub(crate) fn expected(self, scenario: &Scenario) -> Option<Status> {
+        match self {
+            Goal::Violation(property) | Goal::Lemma(property) => {
+                match scenario.expect.iter().find(|(listed, _)| *listed == property) {
+                    Some((_, expected)) => expected.map(Status::from),
+                    // A property that the scenario does not list is one of the checker's own
+                    // assumptions about the protocol code, and so should hold.
+                    None => Some(Status::Holds),
+                }
+            }
+            Goal::Outcome(Sought::Line(index)) => {
+                let line = &scenario.outcomes[index];
+                (line.expected() != OPEN).then(|| self.status(line.is_possible))
+            }
+            Goal::Outcome(_) => None,
+            Goal::Example(_) | Goal::User { .. } => Some(self.status(self.wants_run())),
+        }
+    }
+
     /// Returns the goal's name in reports. An example is named after its first mechanism.
-    pub(crate) fn name(self, scenario: &Scenario) -> &'static str {
+    pub(crate) fn name(self, scenario: &Scenario) -> &str {
         match self {
             Goal::Violation(property) | Goal::Lemma(property) => property.name(),
-            Goal::Outcome(Sought::Line(index)) => &scenario.outcomes()[index].name,
+            Goal::Outcome(Sought::Line(index)) => &scenario.outcomes[index].name,
             // The goal is any outcome that `[outcomes]` does not list.
             Goal::Outcome(_) => "another outcome",
             Goal::Example(wanted) => {

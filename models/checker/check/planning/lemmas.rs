@@ -13,10 +13,10 @@
 
 use crate::cluster_model::{Plan, Puts};
 use crate::ideal_store::{Bounds, Call, CallKind, Clients, IdealSearch, Point, Reply, Rule};
-use crate::scenario::internal::{Task, contradicts, is_calm, names_request, waits};
 use crate::scenario::{
     ClientOutcome, Ending, MAX_STEPS, Op, Property, Scenario, Schedule, Versioning,
 };
+use crate::scenario::{Task, contradicts, is_calm, names_request};
 
 /// The most answers that the search of the ideal store (a store without nodes) tries. After that,
 /// the search gives up, and the check must search for the outcome itself.
@@ -162,7 +162,9 @@ impl Clients for Scripts<'_> {
             Task::Command(..) => true,
         };
         // An `after` clause of the scenario makes one request or command wait for another.
-        let must_wait = waits(self.scenario)
+        let must_wait = self
+            .scenario
+            .waits
             .iter()
             .any(|&(waiting, awaited)| waiting == next_request && !has_ended(awaited));
         if must_wait {

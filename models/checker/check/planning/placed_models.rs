@@ -1,9 +1,9 @@
 //! The models of a scenario, one for each distinct position of its keys on the ring (*placement*).
 
-use crate::cluster_model::internal::{kind_of_placement, model_like};
+use crate::cluster_model::model_like;
 use crate::cluster_model::placements::Placements;
 use crate::cluster_model::{ClusterModel, ModelError, Variant};
-use crate::scenario::internal::Down;
+use crate::scenario::Down;
 use crate::scenario::{Property, Scenario, Sought, Switch};
 use std::collections::BTreeSet;
 
@@ -112,7 +112,7 @@ impl PlacedModels {
         let mut first_of_each_kind = Vec::new();
         let mut others = Vec::new();
         for model in models {
-            let is_first_of_its_kind = match kind_of_placement(model) {
+            let is_first_of_its_kind = match model.kind_of_placement() {
                 Some(kind) => seen_kinds.insert(kind),
                 // Without a layout change, each placement is a kind of its own.
                 None => true,
@@ -131,7 +131,7 @@ impl PlacedModels {
     pub(crate) fn choices(&self) -> Vec<(Down, Vec<&ClusterModel>)> {
         let mut groups: Vec<(Down, Vec<&ClusterModel>)> = Vec::new();
         for model in &self.models {
-            let down = Down::of(&model.scenario().faults).chosen();
+            let down = model.scenario().faults.down.chosen();
             match groups.iter_mut().find(|(down_in_group, _)| *down_in_group == down) {
                 Some((_, models)) => models.push(model),
                 None => groups.push((down, vec![model])),

@@ -11,7 +11,7 @@ use super::record::Record;
 use super::storage::Storage;
 use crate::check::deadline::Deadline;
 use crate::check::monitor::UserProperties;
-use crate::cluster_model::{Action, ClusterModel, internal::dropping_hopeless};
+use crate::cluster_model::{Action, ClusterModel, dropping_hopeless};
 use crate::scenario::{Property, Scenario, Sought};
 use crate::search::Marks;
 
@@ -124,7 +124,7 @@ impl Task {
     /// look for an outcome, that outcome is the only goal, and `properties` is ignored.
     pub(crate) fn new(model: ClusterModel, properties: &[Property]) -> Task {
         let violations = properties.iter().copied().map(Goal::Violation).collect();
-        let (group, goals) = match model.scenario().sought() {
+        let (group, goals) = match model.scenario().sought {
             Some(outcome) => (GoalGroup::Outcome(outcome), vec![Goal::Outcome(outcome)]),
             None if model.has_history() => (GoalGroup::History, violations),
             None => (GoalGroup::Main, violations),
@@ -192,7 +192,7 @@ impl<'a> Query<'a> {
             // `linearizable` and outcomes need a model that records the history of operations. All
             // other properties use the model without that history.
             for model in [placed_model.clone(), placed_model.clone().with_history()] {
-                let seeks_outcome = model.scenario().sought().is_some();
+                let seeks_outcome = model.scenario().sought.is_some();
                 let to_check: Vec<Property> = model
                     .asked()
                     .filter(|property| seeks_outcome || properties.contains(property))
@@ -246,7 +246,7 @@ impl<'a> Query<'a> {
             return only_in_memory;
         }
         let has_scenario_properties = matches!(task.group, GoalGroup::Main | GoalGroup::History);
-        let supports_any_storage = has_scenario_properties && self.scenario.delays().is_none();
+        let supports_any_storage = has_scenario_properties && self.scenario.search.delays.is_none();
         if supports_any_storage || matches!(self.storage, Storage::Memory(_)) {
             self.storage
         } else {

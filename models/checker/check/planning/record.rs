@@ -5,7 +5,7 @@
 //! search tries to find, such as a violation of a property.
 
 use super::goal::Goal;
-use crate::cluster_model::internal::RealPuts;
+use crate::cluster_model::RealPuts;
 use crate::cluster_model::{Action, ClusterModel, Puts};
 use crate::scenario::{FaultCounts, Property};
 use crate::search::{Exploration, Stopped};

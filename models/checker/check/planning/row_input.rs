@@ -104,7 +104,7 @@ impl RowInput<'_> {
         if goal.class() != Availability || search.is_abstract() {
             return false;
         }
-        let can_decide_all_goals = search == Search::Full || query.scenario.delays().is_some();
+        let can_decide_all_goals = search == Search::Full || query.scenario.search.delays.is_some();
         let is_first_attempt = || self.largest_exceeded_budget(search) == 0;
         if can_decide_all_goals && is_first_attempt() {
             return false;
@@ -128,7 +128,7 @@ impl RowInput<'_> {
     /// `kind` is `Search::Delays` or `Search::Heartbeats`. Returns `None` if all have finished, up
     /// to the scenario's bound or, without one, up to the highest possible bound.
     pub(super) fn next_bound(&self, kind: fn(u8) -> Search) -> Option<Search> {
-        let most_delays = self.query.scenario.delays().unwrap_or(MAX_BUDGET);
+        let most_delays = self.query.scenario.search.delays.unwrap_or(MAX_BUDGET);
         self.task.next_bound(kind, self.goal, most_delays)
     }
 

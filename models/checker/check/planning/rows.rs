@@ -18,7 +18,7 @@ use super::record::{Plan, Record};
 use super::row_input::{Mode, Phase, RowInput};
 use crate::check::Gap;
 use crate::cluster_model::Class::{Availability, Convergence, Safety};
-use crate::cluster_model::internal::has_requests_before_last_put;
+use crate::cluster_model::has_requests_before_last_put;
 use crate::guarantees::proved::theorems_for;
 use crate::scenario::MAX_BUDGET;
 
@@ -289,7 +289,7 @@ pub(super) fn beyond_bound(input: &RowInput<'_>) -> Option<Plan> {
     if records.any(abstraction_has_failed) {
         return None;
     }
-    let estimated_states = bounded_states(input.states(Delays(0)), query.scenario.delays()?);
+    let estimated_states = bounded_states(input.states(Delays(0)), query.scenario.search.delays?);
     if estimated_states < SLOW_BOUND_STATES {
         return None;
     }
@@ -309,7 +309,7 @@ pub(super) fn within_bound(input: &RowInput<'_>) -> Option<Plan> {
     let uses_cluster_model = query.actors.is_none();
     // Each line of `[outcomes]` has its own searches. They share the time, so each gets only this
     // round's budget of states.
-    if uses_cluster_model && !query.scenario.outcomes().is_empty() {
+    if uses_cluster_model && !query.scenario.outcomes.is_empty() {
         return input.plan_if_it_fits(search, input.budget);
     }
     // A search with two or more delays waits for a round whose budget of states probably suffices.

@@ -16,7 +16,6 @@ use super::row_input::Phase::{self, Last, Opening, Rounds};
 use super::row_input::RowInput;
 use super::storage::Storage;
 use super::{gap_searches, rows};
-use crate::cluster_model::internal::kind_of_placement;
 use GoalState::{Covered, Found, Open};
 use std::collections::BTreeMap;
 
@@ -88,7 +87,7 @@ impl Query<'_> {
         // time. The rest of the time goes to the full model, whose search a later command can
         // resume.
         let is_short_of_time = storage.is_saved() && self.deadline.halved().met().is_some();
-        if self.scenario.delays().is_some() {
+        if self.scenario.search.delays.is_some() {
             Bounded
         } else if storage == Storage::OtherEngine {
             OtherEngine
@@ -124,12 +123,12 @@ impl Query<'_> {
         if !self.chooses_freely() {
             return false;
         }
-        let Some(kind) = kind_of_placement(&task.model) else {
+        let Some(kind) = task.model.kind_of_placement() else {
             // The scenario has no layout change, so all placements take part.
             return true;
         };
         let first_of_kind =
-            self.tasks_in(task.group).find(|other| kind_of_placement(&other.model) == Some(kind));
+            self.tasks_in(task.group).find(|other| other.model.kind_of_placement() == Some(kind));
         first_of_kind.is_some_and(|first| std::ptr::eq(first, task))
     }
 

@@ -34,7 +34,7 @@ pub enum Method {
     /// counterexample may exist.
     Narrowed,
     /// A search of all runs within the scenario's
-    /// [bound on delays](crate::scenario::Scenario::delays). It gives `holds` for these runs only.
+    /// [bound on delays](crate::scenario::Scenario::set_delays). It gives `holds` for these runs only.
     Bounded,
 }
 
@@ -52,7 +52,7 @@ impl Method {
     /// Returns the bound on delays that limits a verdict of this method. A verdict of an
     /// abstraction has no bound, even if the scenario sets one.
     pub(crate) fn bound(self, scenario: &Scenario) -> Option<u8> {
-        if self == Method::Abstraction { None } else { scenario.delays() }
+        if self == Method::Abstraction { None } else { scenario.search.delays }
     }
 }
 
@@ -202,7 +202,7 @@ impl Query<'_> {
             Search::Coarse(_) => Some(Method::Abstraction),
             Search::Abstraction if !self.is_in_doubt(task, goal) => Some(Method::Abstraction),
             // A bounded search is enough only if the scenario itself sets this bound on delays.
-            Search::Delays(delays) if self.scenario.delays() == Some(delays) => {
+            Search::Delays(delays) if self.scenario.search.delays == Some(delays) => {
                 Some(Method::Bounded)
             }
             // All other searches cover only some of the runs, or have left the goal in doubt.

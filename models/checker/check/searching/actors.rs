@@ -9,7 +9,7 @@ use crate::check::planning::goal::Goal;
 use crate::check::planning::placed_models::PlacedModels;
 use crate::check::planning::query::{GoalGroup, Query, Task};
 use crate::check::planning::record::{Run, Search};
-use crate::cluster_model::internal::without_owed_read;
+use crate::cluster_model::without_owed_read;
 use crate::cluster_model::{Action, ClusterModel, ModelError};
 use crate::search::Progress;
 use dynamo_actor::model::ActorCluster;

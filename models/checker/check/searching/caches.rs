@@ -5,7 +5,7 @@
 use super::shorten::states_of;
 use crate::check::planning::query::{GoalGroup, Task};
 use crate::check::planning::record::Search;
-use crate::cluster_model::internal::{KnownGossip, from_the_start, share_steps};
+use crate::cluster_model::KnownGossip;
 use crate::cluster_model::{Abstraction, Action, ClusterModel, Kind, Packed};
 use std::sync::Arc;
 
@@ -65,7 +65,7 @@ impl Caches {
         let cached_models = self.spaces.drain(..).map(|(_, space)| space.model);
         for old_model in cached_models.chain([previous]) {
             // Keep a cache of steps if the new model uses that same cache.
-            if !share_steps(&old_model, model) {
+            if !old_model.share_steps(model) {
                 old_model.forget_steps();
             }
         }
@@ -113,7 +113,7 @@ fn checking_disks(model: &ClusterModel, past: Option<&[Action]>) -> Option<Clust
         return None;
     }
     // Replay the saved run on the changed model, and let the search begin where that run ends.
-    let with_disk_check = from_the_start(model).checking_disks()?;
+    let with_disk_check = model.at_the_start().checking_disks()?;
     let last_state = states_of(&with_disk_check, saved_run)?.pop()?;
     Some(with_disk_check.continued(&last_state))
 }

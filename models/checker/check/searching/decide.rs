@@ -11,7 +11,6 @@ use crate::scenario::{Property, Switch};
 use crate::search::{Exploration, Limits, Progress};
 
 /// The aim and the limits of the searches on one model.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct Strategy {
     /// The limits that the caller has set. The state limit applies to the sum of all searches.
@@ -30,7 +29,6 @@ impl From<Limits> for Strategy {
 }
 
 /// The result of all searches on one model.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Decision {
     /// The counterexamples and the total statistics of all searches. The coverage data (which
@@ -65,7 +63,6 @@ impl Decision {
 ///
 /// Each counterexample must replay on `model`. So, unlike in a whole check, no search changes the
 /// model to let a restarted node check whether its disk was rolled back.
-#[doc(hidden)]
 pub fn decide(
     model: &ClusterModel,
     asked: &[Property],

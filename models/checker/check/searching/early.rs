@@ -5,7 +5,7 @@ use super::rounds::Event;
 use crate::check::planning::goal::Goal;
 use crate::check::planning::query::{Query, Task};
 use crate::check::planning::record::{End, Record};
-use crate::check::{Finding, Runs};
+use crate::check::{Finding, Report, Runs};
 
 type OnFinding<'a> = dyn FnMut(&Finding) + 'a;
 type OnStatus<'a> = dyn FnMut(&Query<'_>) + 'a;
@@ -70,8 +70,9 @@ impl Early<'_> {
             || record.cleared.contains(&goal) && query.cleared(task, goal) != Runs::None;
         if let (Goal::User { .. }, Some(on_finding)) = (goal, &mut self.findings)
             && (deciding_method.is_some() || has_progressed())
+            && let Ok(finding) = query.finding(goal, &Report::of(&task.model).space)
         {
-            on_finding(&query.user_finding(goal));
+            on_finding(&finding);
         }
         // An inconclusive verdict has no method, and a later search may still change it.
         if deciding_method.is_some() {

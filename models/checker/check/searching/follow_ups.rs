@@ -16,16 +16,16 @@ use crate::check::assumptions::{assumes_equal_clocks, assumes_no_late_put};
 use crate::check::planning::budgets::GROWTH;
 use crate::check::planning::placed_models::PlacedModels;
 use crate::check::planning::query::Query;
-use crate::check::{Deadline, Gap, Method, Report, Verdict};
+use crate::check::space::SearchSpace;
+use crate::check::{Deadline, Finding, Gap, Method, Report};
 use crate::clock::Instant;
-use crate::cluster_model::internal::{
-    Witnesses, begins_alike_anywhere, has_untried_placements, owners_in_words, premises_of,
-};
-use crate::cluster_model::{Demand, Unmet};
-use crate::scenario::internal::{Down, revalidate, sought_line, try_keys_anywhere, widened};
-use crate::scenario::{ClientOutcome, FaultMode, Property, Scenario, Sought, Switch, Versioning};
-use crate::search::{Coverage, Limits, Progress};
-use std::collections::{BTreeMap, BTreeSet};
+use crate::cluster_model::Demand;
+use crate::cluster_model::{Witnesses, begins_alike_anywhere, has_untried_placements, premises_of};
+use crate::scenario::{ClientOutcome, FaultSwitch, Property, Scenario, Sought, Switch, Versioning};
+use crate::scenario::{revalidate, sought_line, widened};
+use crate::search::{Coverage, Limits, Marks, Progress};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Other owners of the key are tried only after a check of at most this many states.
@@ -54,18 +54,13 @@ pub(crate) enum Elsewhere {
     Opposite(String),
 }
 
-/// The results of the searches of this file.
+/// What the searches of this file have shown about one verdict that has no run.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct FollowUpResults {
-    /// The events that should happen in some run of the scenario, but for which no run was found.
-    /// Each comes with the choice of down nodes under which it is missing.
-    pub(crate) unmet: Vec<(Down, Unmet)>,
-    /// For each property that holds, its verdict if the key has other owners. The map omits a
-    /// property if that is not known.
-    pub(crate) elsewhere: BTreeMap<Property, Elsewhere>,
-    /// For each property that holds: true if it also holds with clocks that disagree, and false if
-    /// it is then refuted. The map omits a property if that is not known.
-    pub(crate) with_skew: BTreeMap<Property, bool>,
+pub(crate) struct Variations {
+    /// The verdict if the key has other owners, if that is known.
+    pub(crate) elsewhere: Option<Elsewhere>,
+    /// Whether the verdict stays the same with clocks that disagree, if that is known.
+    pub(crate) holds_with_skew: Option<bool>,
     /// Whether an outcome that never happens in the scenario does happen if a put arrives after its
     /// client has given up.
     pub(crate) needs_late_put: bool,
@@ -85,34 +80,39 @@ pub(crate) struct FollowUp<'a> {
 }
 
 impl FollowUp<'_> {
-    /// Executes all follow-up searches that apply, and adds their results to `report` and to its
-    /// reports on outcomes.
+    /// Executes all follow-up searches that apply, and adds their results to `report`.
     pub(crate) fn complete(&mut self, report: &mut Report) {
-        self.witnesses(report);
-        // The other searches check a changed scenario from its start. They do not apply if the
-        // check continues a saved run, or if the caller does not report what a "holds" leaves out.
-        let continues_saved_run = self.query.past.is_some();
-        if !continues_saved_run && !self.query.is_brief {
-            self.other_owners(report);
-            self.skewed_clocks(report);
-            self.late_puts(report);
-            self.larger_answers(report);
-        }
-        // Each line of `[outcomes]` has its own report. Complete it if the outcome never happens,
-        // and move its list of searches to the main report.
-        for line in report.outcomes.iter_mut().filter(|line| line.finding.status.has_no_run()) {
-            self.complete(&mut line.search.report);
-            report.details.searches.append(&mut line.search.report.details.searches);
+        // Each line of `[outcomes]` has its own space. It needs follow-ups if it never happens.
+        let mut spaces = vec![Arc::clone(&report.space)];
+        let never = report.outcomes().iter().filter(|line| line.status.has_no_run());
+        spaces.extend(never.map(|line| Arc::clone(&line.space)));
+        for space in &spaces {
+            self.witnesses(report, space);
+            // The other searches check a changed scenario from its start. They do not apply if the
+            // check continues a saved run, or if the caller does not report what a "holds" leaves
+            // out.
+            if !space.has_past && !self.query.is_brief {
+                self.other_owners(report, space);
+                self.skewed_clocks(report, space);
+                self.late_puts(report, space);
+                self.larger_answers(report, space);
+            }
         }
     }
 
     /// Looks for a *witness* of each event without which a "holds" would be vacuous. A witness is
-    /// an example run in which the event happens. The events without one are added to `report`.
-    fn witnesses(&self, report: &mut Report) {
+    /// an example run in which the event happens. The events without one are noted in `space`.
+    fn witnesses(&self, report: &mut Report, space: &Arc<SearchSpace>) {
         // Each choice is a set of nodes that are down from the start, and needs its own witnesses.
-        let down_choices = report.placed.choices();
-        let coverage = report.coverage();
-        let mut wanted = events_to_witness(report, &coverage, down_choices.len());
+        let down_choices = space.placed.choices();
+        let (mut coverage, mut marks) = (Coverage::default(), Marks::default());
+        for pass in report.passes_in(space) {
+            (coverage, marks) = (coverage.with(pass.coverage), marks.with(pass.marks));
+        }
+        let mut wanted = events_to_witness(space, (&coverage, marks), down_choices.len());
+        for finding in holding(report, space) {
+            wanted.extend(premises_of(space.model(), finding.goal.flag()));
+        }
         let deadline = self.query.deadline;
         let began = Instant::now();
         let has_time_left = || deadline.met().is_none() || began.elapsed() < GRACE;
@@ -120,16 +120,17 @@ impl FollowUp<'_> {
         for record in self.query.records() {
             // A known counterexample may already contain a wanted event. If the scenario has a
             // bound on delays, only counterexamples from bounded searches are sure to keep to it.
-            if self.query.scenario.delays().is_none() || record.plan.search.delays().is_some() {
+            if self.query.scenario.search.delays.is_none() || record.plan.search.delays().is_some()
+            {
                 search.known.extend(record.runs.iter().map(|run| &run.actions[..]));
             }
         }
-        // If an outcome was ruled out by a property (a lemma), the method in the report is that of
-        // the property, and says nothing about the searches for the outcome.
-        let has_searched_all_runs = report.details.lemma.is_none()
-            && holding_properties(report)
-                .any(|property| report.method(property) == Some(Method::Exhaustive));
-        let mut end = "complete";
+        // If an outcome was ruled out by a property (a lemma), the finding's method is that of the
+        // property, and says nothing about the searches for the outcome.
+        let has_searched_all_runs = holding(report, space)
+            .any(|finding| finding.lemma.is_none() && finding.method == Some(Method::Exhaustive));
+        let has_holds = report.holding().iter().any(|finding| finding.goal.has_flag());
+        let (mut all_unmet, mut end) = (Vec::new(), "complete");
         for (down, models) in &down_choices {
             for mut unmet in search.unmet(models, wanted.clone()) {
                 if !unmet.is_certain {
@@ -145,39 +146,43 @@ impl FollowUp<'_> {
                 // If the time limit has cut the search short, a missing example run means little.
                 // The event is then reported only if some property holds, because that verdict may
                 // be vacuous.
-                if unmet.is_certain || has_time_left() || report.holding().next().is_some() {
-                    report.follow_ups.unmet.push((*down, unmet));
+                if unmet.is_certain || has_time_left() || has_holds {
+                    all_unmet.push((*down, unmet));
                 }
             }
         }
+        space.unmet.set(all_unmet).expect("each space is completed once");
         list_search(report, "witnesses", search.states, end, began);
     }
 
     /// Checks the properties that hold again, with the key at each other place on the ring. It does
     /// so only if the check itself was cheap. Returns `None` if it has searched nothing.
-    fn other_owners(&mut self, report: &mut Report) -> Option<()> {
-        let may_try = self.varies_scenario && states_for_verdicts(report) <= CHEAP_STATES;
+    fn other_owners(&mut self, report: &mut Report, space: &Arc<SearchSpace>) -> Option<()> {
+        let may_try = self.varies_scenario && states_for_verdicts(report, space) <= CHEAP_STATES;
         // Skip the properties that hold only vacuously, because the reason for that may not apply
         // in another placement.
-        let is_meaningful = |property: &Property| report.why_empty(*property).is_none();
-        let properties = Vec::from_iter(holding_properties(report).filter(is_meaningful));
-        if !may_try || properties.is_empty() || !has_untried_placements(report.model.scenario()) {
+        let meaningful = holding(report, space).filter(|finding| finding.why_empty().is_none());
+        let properties = Vec::from_iter(meaningful.map(|finding| finding.goal.flag()));
+        if !may_try || properties.is_empty() || !has_untried_placements(space.scenario()) {
             return None;
         }
-        let mut scenario = scenario_asking_only(report, &properties);
-        try_keys_anywhere(&mut scenario);
+        let mut scenario = scenario_asking_only(space, &properties);
+        scenario.try_keys_anywhere();
         // `whole` is the report for the whole ring.
-        let (_, whole) = self.check_changed(report, "other-owners", &scenario, PLACEMENT_STATES)?;
+        let whole =
+            self.check_changed(report, space, ("other-owners", PLACEMENT_STATES), &scenario)?;
         // Whether that report has all placements. A check omits some if there are too many, or if
         // the scenario's `[past]` or `setup` is impossible in them.
-        let has_all = whole.placed.missed == 0 && begins_alike_anywhere(&scenario);
-        for property in properties {
-            let refuting = whole.details.refuting.iter().find(|(refuted, _)| *refuted == property);
-            if let Some((_, model)) = refuting {
-                let owners = owners_in_words(model);
-                report.follow_ups.elsewhere.insert(property, Elsewhere::Opposite(owners));
-            } else if has_all && holds_as_widely(&whole, report, property) {
-                report.follow_ups.elsewhere.insert(property, Elsewhere::Same);
+        let has_all = whole.space.placed.missed == 0 && begins_alike_anywhere(&scenario);
+        for changed in
+            whole.findings.iter().filter(|changed| properties.contains(&changed.goal.flag()))
+        {
+            let original = original_of(changed, report, space)?;
+            if let Some(run) = &changed.trace {
+                original.variations.elsewhere =
+                    Some(Elsewhere::Opposite(run.model.owners_in_words()));
+            } else if has_all && holds_as_widely(changed, original) {
+                original.variations.elsewhere = Some(Elsewhere::Same);
             }
         }
         Some(())
@@ -185,35 +190,34 @@ impl FollowUp<'_> {
 
     /// Checks the properties that hold again, with clocks that disagree. It does so only if clocks
     /// can decide between two writes. Returns `None` if it has searched nothing.
-    fn skewed_clocks(&mut self, report: &mut Report) -> Option<()> {
-        let properties = Vec::from_iter(holding_properties(report));
+    fn skewed_clocks(&mut self, report: &mut Report, space: &Arc<SearchSpace>) -> Option<()> {
+        let properties = Vec::from_iter(holding(report, space).map(|finding| finding.goal.flag()));
         let relies_on_equal_clocks =
-            !properties.is_empty() && assumes_equal_clocks(report.model.scenario());
+            !properties.is_empty() && assumes_equal_clocks(space.scenario());
         if !self.varies_scenario || !relies_on_equal_clocks {
             return None;
         }
-        let mut scenario = scenario_asking_only(report, &properties);
+        let mut scenario = scenario_asking_only(space, &properties);
         scenario.faults.skewed_clocks = true;
         revalidate(&mut scenario).ok()?;
-        let (_, skewed) = self.check_changed(report, "skewed-clocks", &scenario, SKEW_STATES)?;
-        let has_all_placements = skewed.placed.missed == 0;
-        for judgement in &skewed.judgements {
-            let property = judgement.property;
-            let is_refuted = matches!(judgement.verdict, Verdict::Refuted(_));
-            let still_holds =
-                !is_refuted && has_all_placements && holds_as_widely(&skewed, report, property);
-            // If the short check has shown neither, the property gets no entry.
-            if is_refuted || still_holds {
-                report.follow_ups.with_skew.insert(property, still_holds);
+        let skewed =
+            self.check_changed(report, space, ("skewed-clocks", SKEW_STATES), &scenario)?;
+        let has_all_placements = skewed.space.placed.missed == 0;
+        for changed in &skewed.findings {
+            let Some(original) = original_of(changed, report, space) else { continue };
+            if changed.trace.is_some() {
+                original.variations.holds_with_skew = Some(false);
+            } else if has_all_placements && holds_as_widely(changed, original) {
+                original.variations.holds_with_skew = Some(true);
             }
         }
         Some(())
     }
 
-    /// If `report` is on an outcome that never happens, looks for that outcome again, with one put
+    /// If `space` is that of an outcome that never happens, looks for that outcome again, with one put
     /// that arrives after its client has given up. Returns `None` if it has no result.
-    fn late_puts(&mut self, report: &mut Report) -> Option<()> {
-        let original = report.model.scenario();
+    fn late_puts(&mut self, report: &mut Report, space: &Arc<SearchSpace>) -> Option<()> {
+        let original = space.scenario();
         let applies = self.varies_scenario
             && assumes_no_late_put(original)
             && sought_line(original).is_some();
@@ -221,21 +225,21 @@ impl FollowUp<'_> {
             return None;
         }
         let no_properties: &[Property] = &[];
-        let mut scenario = scenario_asking_only(report, no_properties);
-        scenario.faults.turn_on(FaultMode::LatePuts);
+        let mut scenario = scenario_asking_only(space, no_properties);
+        FaultSwitch::LATE_PUTS.set(&mut scenario.faults, true);
         revalidate(&mut scenario).ok()?;
-        let (query, late) = self.check_changed(report, "late-puts", &scenario, LATE_PUT_STATES)?;
-        let (finding, _) = query.outcome(&late.placed, ONLY_LINE).ok()?;
-        report.follow_ups.needs_late_put = finding.trace.is_some();
+        let late = self.check_changed(report, space, ("late-puts", LATE_PUT_STATES), &scenario)?;
+        let changed = &late.findings[0];
+        original_of(changed, report, space)?.variations.needs_late_put = changed.trace.is_some();
         Some(())
     }
 
-    /// If `report` is on an outcome that never happens, looks for the same answers with further
+    /// If `space` is that of an outcome that never happens, looks for the same answers with further
     /// siblings. A user who asks for `v1` often also means `v1|v2`. Returns `None` if it finds no
     /// such answers.
-    fn larger_answers(&mut self, report: &mut Report) -> Option<()> {
-        let mut scenario = report.model.scenario().clone();
-        let line = sought_line(&scenario)?;
+    fn larger_answers(&mut self, report: &mut Report, space: &Arc<SearchSpace>) -> Option<()> {
+        let mut scenario = space.scenario().clone();
+        let line = sought_line(space.scenario())?;
         let keeps_siblings = scenario.cluster.versioning != Versioning::LastWriterWins;
         let can_have_siblings = keeps_siblings && scenario.puts().len() >= 2;
         // `widened` lets each get return further siblings. It changes nothing if the line gives no
@@ -246,43 +250,45 @@ impl FollowUp<'_> {
         scenario.expect.clear();
         let is_expected_to_happen = true;
         scenario.set_outcomes([(widened(line), is_expected_to_happen)]);
-        let (query, wider) =
-            self.check_changed(report, "larger-answers", &scenario, LARGER_STATES)?;
-        let (finding, _) = query.outcome(&wider.placed, ONLY_LINE).ok()?;
-        let mut answers = finding.trace?.outcome();
+        let wider =
+            self.check_changed(report, space, ("larger-answers", LARGER_STATES), &scenario)?;
+        let changed = &wider.findings[0];
+        let mut answers = changed.trace.as_ref()?.outcome();
         // Show only the requests for which the user's line gives an exact answer.
         answers.endings.retain(|request, _| line.endings.contains_key(request));
-        report.follow_ups.larger = Some(answers);
+        original_of(changed, report, space)?.variations.larger = Some(answers);
         Some(())
     }
 
     /// Checks the changed `scenario` within `budget` states, and lists that check in `report` under
-    /// the name `kind`. Returns the finished query and the report of the new check, or `None` if no
-    /// model can be built for the scenario.
-    fn check_changed<'s>(
+    /// the name `kind`. `space` has the models of the original scenario. Returns the report of the
+    /// new check, or `None` if no model can be built for the scenario.
+    fn check_changed(
         &mut self,
         report: &mut Report,
-        kind: &'static str,
-        scenario: &'s Scenario,
-        budget: u64,
-    ) -> Option<(Query<'s>, Report)> {
+        space: &Arc<SearchSpace>,
+        (kind, budget): (&'static str, u64),
+        scenario: &Scenario,
+    ) -> Option<Report> {
         let limits_left = self.query.deadline.left();
         let began = Instant::now();
         // The user's limit on states also counts the states that the verdicts have needed.
         let max_states = match limits_left.states {
-            Some(user_limit) => budget.min(user_limit.saturating_sub(states_for_verdicts(report))),
+            Some(user_limit) => {
+                budget.min(user_limit.saturating_sub(states_for_verdicts(report, space)))
+            }
             None => budget,
         };
         let limits = Limits { states: Some(max_states), ..limits_left };
         let reductions = Switch::On;
         let mut placed = PlacedModels::of(scenario, report.model.variant(), reductions).ok()?;
-        if !scenario.outcomes().is_empty() {
+        if !scenario.outcomes.is_empty() {
             placed = placed.seeking(ONLY_LINE).ok()?;
         }
         let mut query = Query::new(scenario, Deadline::start(limits));
         // A brief check skips the optional searches that cover all runs with missed heartbeats.
         // The new check needs them only to match an original verdict that covers these runs.
-        query.is_brief = report.details.with_all_heartbeats.is_empty();
+        query.is_brief = !flagged(report, space).any(|finding| finding.covers_heartbeats);
         query.ask([&placed], Property::ALL);
         // The limit on states does not apply to gap searches, which add missed heartbeats and a
         // restarted node's check of its disk. To keep this check short, the tasks divide a small
@@ -292,39 +298,37 @@ impl FollowUp<'_> {
             task.gap_search_states = task.gap_search_states.min(states_per_task);
         }
         // The progress that the caller sees continues from the counts of the original check.
-        let earlier_counts =
-            report.passes().fold(Progress::default(), |sum, search| sum.and(&search.progress));
+        let earlier_counts = report
+            .passes_in(space)
+            .iter()
+            .fold(Progress::default(), |sum, search| sum.and(&search.progress));
         query.answer(&mut |now| (self.progress)(&earlier_counts.and(now)));
-        let new_report = query.report(&placed);
+        let new_report = query.report(&placed, &[]).ok()?;
         let end = new_report.limited_by().unwrap_or("complete");
         list_search(report, kind, new_report.unique(), end, began);
-        Some((query, new_report))
+        Some(new_report)
     }
 }
 
-/// Returns the events for which an example run must be found, to show that no "holds" of `report`
-/// is vacuous. Such events are each kind of fault that the scenario allows, and the precondition of
-/// each property that holds, such as a read after a write.
+/// Returns the events that the scenario of `space` asks for, such as each kind of fault, and for
+/// which an example run must still be found.
 ///
-/// `coverage` has the counts of steps of the check. `down_choices` is the number of ways to choose
-/// the nodes that are down from the start.
+/// `coverage` and `marks` have the steps and the mechanisms that the check has seen. `down_choices`
+/// is the number of ways to choose the nodes that are down from the start.
 fn events_to_witness(
-    report: &Report,
-    coverage: &Coverage,
+    space: &SearchSpace,
+    (coverage, marks): (&Coverage, Marks),
     down_choices: usize,
 ) -> BTreeSet<Demand> {
     let was_seen = |event: Demand| match event {
         Demand::Fault(_) => steps_for(coverage, event).is_some_and(|steps| steps > 0),
-        _ => report.reached().any(|mechanism| Some(mechanism) == event.mechanism()),
+        _ => event.mechanism().is_some_and(|mechanism| marks.has(mechanism as u32)),
     };
-    let mut events = BTreeSet::from_iter(Demand::of_scenario(&report.model));
+    let mut events = BTreeSet::from_iter(Demand::of_scenario(space.model()));
     // An event that the searches for the verdicts have seen needs no further example. With several
     // choices of down nodes, the counts are sums and do not show that each choice has the event.
     if down_choices <= 1 {
         events.retain(|event| !was_seen(*event));
-    }
-    for property in holding_properties(report) {
-        events.extend(premises_of(&report.model, property));
     }
     events
 }
@@ -339,11 +343,11 @@ fn steps_for(coverage: &Coverage, event: Demand) -> Option<u64> {
     Some(coverage.of(kind as u8).steps)
 }
 
-/// Returns the scenario of `report` with fewer things to check. If the report is on an outcome, the
-/// result asks only for that outcome. Otherwise it asks only for `properties`.
-fn scenario_asking_only(report: &Report, properties: &[Property]) -> Scenario {
-    let mut scenario = report.model.scenario().clone();
-    let outcome = sought_line(&scenario);
+/// Returns the scenario of `space` with fewer things to check. If the space is that of an outcome,
+/// the result asks only for that outcome. Otherwise it asks only for `properties`.
+fn scenario_asking_only(space: &SearchSpace, properties: &[Property]) -> Scenario {
+    let mut scenario = space.scenario().clone();
+    let outcome = sought_line(space.scenario());
     let is_expected_to_happen = true;
     scenario.set_outcomes(outcome.map(|line| (line.clone(), is_expected_to_happen)));
     scenario.expect.clear();
@@ -355,28 +359,48 @@ fn scenario_asking_only(report: &Report, properties: &[Property]) -> Scenario {
     scenario
 }
 
-/// Whether `property` holds in the report `changed`, and that verdict covers at least the runs with
-/// missed heartbeats that the verdict in `original` covers.
-fn holds_as_widely(changed: &Report, original: &Report, property: Property) -> bool {
+/// Whether the verdict `changed` has no run, and covers at least the runs with missed heartbeats
+/// that the verdict `original` covers.
+fn holds_as_widely(changed: &Finding, original: &Finding) -> bool {
     // The pairs are compared from the left: to cover all runs with missed heartbeats beats any
     // bound on delays, and a higher bound beats a lower one.
-    let heartbeat_coverage = |report: &Report| {
-        let covers_all_runs = !report.leaves_open(Gap::Heartbeats, property);
-        let delay_bound = report.delays_in(Gap::Heartbeats, property);
-        (covers_all_runs, delay_bound)
+    let coverage =
+        |finding: &Finding| (finding.covers_heartbeats, finding.delays_in(Gap::Heartbeats));
+    changed.status.has_no_run() && coverage(changed) >= coverage(original)
+}
+
+/// Whether `finding` is about a built-in property or an outcome that was sought in `space`.
+fn is_flagged_in(finding: &Finding, space: &Arc<SearchSpace>) -> bool {
+    finding.goal.has_flag() && Arc::ptr_eq(&finding.space, space)
+}
+
+fn flagged<'r>(report: &'r Report, space: &Arc<SearchSpace>) -> impl Iterator<Item = &'r Finding> {
+    report.findings.iter().filter(move |finding| is_flagged_in(finding, space))
+}
+
+/// Returns the built-in properties of `space` that hold, or its outcome if that never happens.
+fn holding<'r>(report: &'r Report, space: &Arc<SearchSpace>) -> impl Iterator<Item = &'r Finding> {
+    flagged(report, space).filter(|finding| finding.status.has_no_run())
+}
+
+/// Returns the finding of `report` in `space` that has the same goal as `changed`, which is from a
+/// check of a changed scenario.
+fn original_of<'r>(
+    changed: &Finding,
+    report: &'r mut Report,
+    space: &Arc<SearchSpace>,
+) -> Option<&'r mut Finding> {
+    let mut own = report.findings.iter_mut().filter(|finding| is_flagged_in(finding, space));
+    own.find(|finding| finding.goal.flag() == changed.goal.flag())
+}
+
+/// Returns the number of states that the searches for the verdicts of `space` have visited.
+fn states_for_verdicts(report: &Report, space: &SearchSpace) -> u64 {
+    let passes = match space.sought() {
+        Some(_) => report.passes_in(space),
+        None => report.main().into_iter().chain(report.history()).collect(),
     };
-    changed.holds(property) && heartbeat_coverage(changed) >= heartbeat_coverage(original)
-}
-
-/// Returns the properties whose verdict in `report` is "holds".
-fn holding_properties(report: &Report) -> impl Iterator<Item = Property> {
-    let properties = report.judgements.iter().map(|judgement| judgement.property);
-    properties.filter(|property| report.holds(*property))
-}
-
-/// Returns the number of states that the searches for the verdicts have visited.
-fn states_for_verdicts(report: &Report) -> u64 {
-    report.main.iter().chain(&report.history).map(|search| search.progress.unique).sum()
+    passes.iter().map(|search| search.progress.unique).sum()
 }
 
 /// Adds a follow-up search to the list of searches in `report`, unless it has visited no state.
@@ -391,6 +415,6 @@ fn list_search(
     let elapsed = began.elapsed();
     if states > 0 {
         let summary = Searched { kind, row: kind, states, end, elapsed, ..Searched::default() };
-        report.details.searches.push(summary);
+        report.searches.push(summary);
     }
 }

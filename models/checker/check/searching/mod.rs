@@ -13,7 +13,7 @@
 //! | `premise.rs` | reports violations of three properties that are checked even if not listed |
 //! | `caches.rs` | keeps the computed node steps of the placement that is being searched |
 //! | `shorten.rs` | removes needless steps from a counterexample |
-//! | `summary.rs`, `outcomes.rs`, `user_goals.rs` | convert the records to a report's results |
+//! | `summary.rs` | converts the records to a report's results |
 //! | `early.rs` | announces results while the check goes on |
 //! | `follow_ups.rs` | short searches after the verdicts, which add remarks to them |
 
@@ -24,7 +24,6 @@ pub(crate) mod decide;
 pub(crate) mod early;
 pub(crate) mod follow_ups;
 pub(crate) mod other_runs;
-pub(crate) mod outcomes;
 pub(crate) mod premise;
 pub(crate) mod reach;
 pub(crate) mod rounds;
@@ -32,4 +31,3 @@ pub(crate) mod searches;
 pub(crate) mod shorten;
 pub(crate) mod small_change;
 pub(crate) mod summary;
-pub(crate) mod user_goals;

@@ -18,7 +18,7 @@ impl Query<'_> {
     pub(crate) fn judge_other_runs(&mut self) {
         // Skip checks with a bound on delays, because shortening a run can add delays. Also skip
         // checks that start in the middle of a saved run.
-        if self.scenario.delays().is_some() || self.past.is_some() {
+        if self.scenario.search.delays.is_some() || self.past.is_some() {
             return;
         }
         for index in 0..self.tasks.len() {

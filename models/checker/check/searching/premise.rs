@@ -13,11 +13,9 @@
 
 use crate::check::planning::goal::Goal;
 use crate::check::planning::query::{GoalGroup, Query, Task};
-use crate::check::{Method, Report};
+use crate::check::{Finding, Method, Report};
 use crate::cluster_model::DEVIATED;
-use crate::cluster_model::internal::{
-    FALSE_REFUSAL, judging_only_refusals, may_refuse_falsely, uncompared,
-};
+use crate::cluster_model::{FALSE_REFUSAL, judging_only_refusals, may_refuse_falsely, uncompared};
 use crate::guarantees::proved::theorems_for;
 use crate::scenario::Property;
 use crate::search::Space;
@@ -67,11 +65,14 @@ impl Report {
             return Refinement::OtherProtocol;
         }
         // An exhaustive search for a property that holds has taken every step of the scenario.
-        let has_compared_all_steps = |&(property, method): &(Property, Method)| {
-            let compares_steps = property == Property::Refines || self.model.watches_refinement();
-            compares_steps && method == Method::Exhaustive && self.holds(property)
+        let has_compared_all_steps = |finding: &Finding| {
+            let compares_steps =
+                finding.property() == Some(Property::Refines) || self.model.watches_refinement();
+            compares_steps
+                && finding.method == Some(Method::Exhaustive)
+                && finding.status.has_no_run()
         };
-        if self.methods.iter().any(has_compared_all_steps) {
+        if self.properties().iter().any(has_compared_all_steps) {
             return Refinement::Holds;
         }
         // A search has taken a step if it has visited more than the initial state.

@@ -22,7 +22,7 @@ use crate::check::planning::storage::{OtherEngine, Storage};
 use crate::check::{CheckError, Gap};
 use crate::clock::Instant;
 use crate::cluster_model::ModelError;
-use crate::cluster_model::internal::{coarse_form, from_the_start};
+use crate::cluster_model::coarse_form;
 use crate::guarantees::proved::theorems_for;
 use crate::scenario::{Property, Sought};
 use crate::search::{Limits, Progress, Stopped};
@@ -129,14 +129,14 @@ impl Query<'_> {
         placed.models.len() > 1
             && Gap::Heartbeats.applies(self.scenario)
             && theorems_for(self.scenario, Property::Regular).is_some()
-            && self.scenario.delays().is_none()
+            && self.scenario.search.delays.is_none()
             && coarse_form(&placed.models[0], Property::Regular).is_some()
     }
 
     /// For each undecided line of `[outcomes]`, looks for a lemma: a property that, if it holds,
     /// rules out that line. Adds a task for each such property in each placement of the keys.
     fn ask_lemmas(&mut self, placed: &PlacedModels) -> Result<(), ModelError> {
-        for (line, claim) in self.scenario.outcomes().iter().enumerate() {
+        for (line, claim) in self.scenario.outcomes.iter().enumerate() {
             let (_, decided_by) = self.verdict(Goal::Outcome(Sought::Line(line)));
             if decided_by.is_some() || self.deadline.met().is_some() {
                 continue;
@@ -215,7 +215,7 @@ impl Query<'_> {
         // new run then replays from the scenario's initial state.
         if let Some(past) = &self.past {
             for run in &mut record.runs {
-                run.model = from_the_start(&run.model);
+                run.model = run.model.at_the_start();
                 run.actions.splice(..0, past.clone());
             }
         }

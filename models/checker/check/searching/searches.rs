@@ -12,12 +12,11 @@ use crate::check::planning::query::{Aim, GoalGroup, Query, Task};
 use crate::check::planning::record::{Candidate, End, Plan, Record, Run, Search};
 use crate::check::planning::storage::{OtherEngine, explore};
 use crate::check::{CheckError, Deadline, Gap};
-use crate::cluster_model::internal::{
-    coarse, premise_marks, probes, search_each, violated_premises, walk_from_last_put,
-    walk_withholding, withheld_puts,
-};
 use crate::cluster_model::{
     Abstraction, Action, Bound, Bounded, ClusterModel, Narrowed, Orders, Packed, PremiseError,
+};
+use crate::cluster_model::{
+    coarse, premise_marks, walk_from_last_put, walk_withholding, withheld_puts,
 };
 use crate::scenario::{Fault, FaultCounts, Property};
 use crate::search::{Exploration, Limits, Progress, Stopped, Threads};
@@ -160,9 +159,9 @@ impl<'a> Searcher<'a> {
         // Probes are the steps of the extra requests that test availability. They count towards the
         // budget of states, except in a search that uses files. That search reports its progress at
         // moments that depend on its threads, so the result would not be reproducible.
-        let probes_before = probes(whole);
+        let probes_before = whole.probes();
         let uses_files = is_saved || disk.is_some();
-        let new_probes = || if uses_files { 0 } else { probes(whole) - probes_before };
+        let new_probes = || if uses_files { 0 } else { whole.probes() - probes_before };
         let mut is_over_budget = false;
         // The engine calls this function with its counts, and stops if the function returns false.
         let report = &mut |now: &Progress| {
@@ -187,7 +186,7 @@ impl<'a> Searcher<'a> {
         } else {
             // All remaining searches have a bound on delays or on late messages.
             let space = Bounded::new(whole, bound(plan.search));
-            let (found, ended) = search_each(space, &properties, every_way, limits, report);
+            let (found, ended) = space.search_each(&properties, every_way, limits, report);
             (found, Some(ended))
         };
         self.count_real_runs(&found, whole, new_probes(), limits);
@@ -208,7 +207,7 @@ impl<'a> Searcher<'a> {
         limits: Limits,
     ) {
         self.count(found);
-        self.record.counts.marks = found.marks.with(violated_premises(packed));
+        self.record.counts.marks = found.marks.with(packed.violated_premises());
         // When one test of availability hits the limit of states, the other threads stop at
         // arbitrary points. Record that whole limit in this case, so that the count is
         // reproducible.
@@ -311,7 +310,7 @@ impl<'a> Searcher<'a> {
         self.count(&found);
         // The steps of an abstraction may be impossible, so the mechanisms that they use do not
         // count as reached. Record only which assumptions about the protocol code were violated.
-        self.record.counts.marks = violated_premises(space.real());
+        self.record.counts.marks = space.real().violated_premises();
         for &goal in &self.record.asked {
             let stand_in = Abstraction::stand_in(goal.flag());
             for (_, steps) in found.refuted.iter().filter(|(refuted, _)| *refuted == stand_in) {

@@ -4,11 +4,14 @@
 //! Each search needs the shortening, except the exhaustive breadth-first search, whose
 //! counterexamples are already shortest.
 
-use crate::check::{Judgement, Method, Report, Verdict};
+use crate::check::planning::goal::Goal;
+use crate::check::planning::query::GoalGroup;
+use crate::check::{Finding, Method, Report, Status};
 use crate::clock::Instant;
 use crate::cluster_model::{Action, ClusterModel, MOST_STATES_AHEAD, State};
 use crate::scenario::Property;
 use crate::search::{Exploration, Known, Limits, Stopped, cut_off_within, fair_run, stem};
+use crate::trace::Trace;
 use dynamo_protocol::door::Timer;
 
 impl Report {
@@ -17,8 +20,13 @@ impl Report {
         let never_stop_early = || true;
         let run = shortened(model, property, run, &never_stop_early);
         let listed = model.scenario().expect.iter().find(|(listed, _)| *listed == property);
-        let expected = listed.and_then(|(_, expected)| *expected);
-        let judgement = Judgement { property, verdict: Verdict::Refuted(run.clone()), expected };
+        let expected = listed.and_then(|(_, expected)| expected.map(Status::from));
+        let mut report = Report::of(model);
+        let mut trace = Trace::new(&report.model_of(property), Some(property), &run);
+        trace.may_be_longer = true;
+        let finding =
+            Finding::new(Goal::Violation(property), &report.space, Status::Refuted, Some(trace));
+        report.findings.push(Finding { expected, method: Some(Method::Narrowed), ..finding });
         // No search has taken place, so the result of the main search has only this run, and no
         // counts.
         let main = Exploration {
@@ -26,9 +34,8 @@ impl Report {
             stopped: Some(Stopped::AllRefuted),
             ..Exploration::empty()
         };
-        let no_searches = [None, None];
-        let methods = vec![(property, Method::Narrowed)];
-        Report { main: Some(main), ..Report::of(model, no_searches, vec![judgement], methods) }
+        report.passes.push((GoalGroup::Main, main));
+        report
     }
 }
 

@@ -9,7 +9,7 @@
 use super::searches::Searcher;
 use super::shorten::{refutes, shortened};
 use crate::check::planning::record::Run;
-use crate::cluster_model::internal::{model_like, search_each};
+use crate::cluster_model::model_like;
 use crate::cluster_model::{Bound, Bounded};
 use crate::scenario::{FaultCounts, Feature, Part, Scenario};
 
@@ -62,7 +62,7 @@ impl Searcher<'_> {
         // One counterexample for each property is enough, not one for each minimal set of faults.
         let every_way = false;
         let (found, fully_searched) =
-            search_each(space, &self.flags(), every_way, self.limits(), self.progress);
+            space.search_each(&self.flags(), every_way, self.limits(), self.progress);
         self.count(&found);
         for goal in self.record.asked.clone() {
             let property = goal.flag();

@@ -4,88 +4,138 @@
 
 use super::small_change::Omitted;
 use crate::check::planning::budgets::UNLIMITED;
-use crate::check::planning::goal::Goal;
+use crate::check::planning::goal::{Goal, mechanisms};
 use crate::check::planning::placed_models::PlacedModels;
 use crate::check::planning::query::{GoalGroup, Query, Task};
-use crate::check::planning::record::{End, Record, Search};
-use crate::check::{Cleared, Decision, Judgement, Method, Report, Runs};
-use crate::cluster_model::{Action, Class, ClusterModel};
-use crate::scenario::{Expectation, Property};
-use crate::search::{Exploration, Limits, Stopped};
+use crate::check::planning::record::{End, Record, Run, Search};
+use crate::check::space::SearchSpace;
+use crate::check::{Cleared, Decision, Finding, Method, Report, Runs, Status};
+use crate::cluster_model::model_like;
+use crate::cluster_model::{Action, Class, ClusterModel, ModelError};
+use crate::scenario::Property;
+use crate::search::{Exploration, Stopped};
+use crate::trace::Trace;
+use std::sync::Arc;
 use std::time::Duration;
 
-/// The parts of a [`Report`] that are not in its public API.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Details {
-    /// The model on which each counterexample replays. That model may differ from the scenario's
-    /// own: it may place a key elsewhere, have other clocks, or let a restarted node check its
-    /// disk.
-    pub(crate) refuting: Vec<(Property, ClusterModel)>,
-    /// For each property and each placement of the keys, the set of runs in which the property has
-    /// no violation.
-    pub(crate) cleared: Vec<(Property, Cleared)>,
-    /// For each property, the bound on delays up to which the property has no violation in any
-    /// placement of the keys, even if nodes miss heartbeats.
-    pub(crate) heartbeats: Vec<(Property, u8)>,
-    /// The properties that have no violation in any placement of the keys, even if nodes miss
-    /// heartbeats, and with any number of delays.
-    pub(crate) with_all_heartbeats: Vec<Property>,
-    /// How far an inconclusive check came: the depth up to which it has searched the full model,
-    /// and the number of steps of its random walks.
-    pub(crate) extent: Option<(u32, u64)>,
-    /// The number of steps of the protocol code that the searches have compared with the model of
-    /// the proofs. It is `None` if there are none, or if the proofs do not apply to this code.
-    pub(crate) followed_steps: Option<u64>,
-    /// A summary of each search, in the order in which the searches took place.
-    pub(crate) searches: Vec<Searched>,
-    /// Whether the check has stopped although the schedule has further searches, so that a longer
-    /// check would search further.
-    pub(crate) is_paused: bool,
-    /// Whether the check began in the middle of a saved run, and so covers only the continuations
-    /// of that run.
-    pub(crate) has_past: bool,
-    /// The user's limits, less the time that the check has used.
-    pub(crate) limits_left: Limits,
-    /// In the report on one line of `[outcomes]`: the property that holds and thereby rules out
-    /// that line, if the verdict rests on such a property.
-    pub(crate) lemma: Option<Property>,
-    /// In the report on a whole check: the counts of the searches for lemmas. A lemma is a property
-    /// that is checked because it rules out a line of `[outcomes]`.
-    pub(crate) lemma_searches: Vec<Exploration<Action>>,
-}
-
 impl Query<'_> {
-    /// Builds the report on the scenario's properties. If the models of `placed` seek an outcome,
-    /// it builds the report on that outcome instead.
-    pub(crate) fn report(&self, placed: &PlacedModels) -> Report {
-        let model = &placed.models[0];
-        let outcome = model.scenario().sought();
-        // A report has room for the results of two goal groups: the main properties, and
-        // `linearizable`. A report on an outcome puts its results in the second position.
-        let decisions = match outcome {
-            None => [
-                self.decision_if_asked(GoalGroup::Main, model),
-                self.decision_if_asked(GoalGroup::History, model),
-            ],
-            Some(outcome) => [None, self.decision_if_asked(GoalGroup::Outcome(outcome), model)],
-        };
-        let goals = match outcome {
-            None => self.property_goals(),
-            Some(outcome) => vec![Goal::Outcome(outcome)],
-        };
-        let judgements = goals.iter().map(|goal| self.judgement(*goal)).collect();
-        let report = Report::of(model, decisions, judgements, self.methods(&goals));
-        // Only the report on the whole check lists the searches.
-        let searches = if outcome.is_none() { Searched::all(self) } else { Vec::new() };
-        let lemma_searches = if outcome.is_none() { self.lemma_counts() } else { Vec::new() };
-        let details = Details { searches, lemma_searches, ..self.details(&goals) };
-        Report { placed: placed.clone(), details, ..report }
+    /// Builds the report. `placed` has the models for the scenario's properties, or those that seek
+    /// one outcome. `lines` has the models for each further line of `[outcomes]`.
+    pub(crate) fn report(
+        &self,
+        placed: &PlacedModels,
+        lines: &[PlacedModels],
+    ) -> Result<Report, ModelError> {
+        let mut report = Report::in_space(self.space(placed));
+        let goals = self.add_goals_of(&Arc::clone(&report.space), &mut report)?;
+        let mut user_passes = Vec::new();
+        // Each group has one task in each placement. The findings and the counts that are collected
+        // at the first of these tasks cover the others.
+        for task in &self.tasks {
+            let is_relevant =
+                task.group.is_of_user() || matches!(task.group, GoalGroup::Example(_));
+            if is_relevant && user_passes.iter().all(|(group, _)| *group != task.group) {
+                user_passes.push((task.group, self.counts(task)));
+                for goal in &task.goals {
+                    report.findings.push(self.finding(*goal, &report.space)?);
+                }
+            }
+        }
+        for line in lines {
+            self.add_goals_of(&self.space(line), &mut report)?;
+        }
+        report.passes.extend(self.lemma_counts().into_iter().chain(user_passes));
+        Ok(Report {
+            searches: Searched::all(self),
+            extent: self.extent(&goals),
+            followed_steps: self.followed_steps(),
+            is_paused: self.tasks.iter().any(|task| self.is_paused(task)),
+            limits_left: self.deadline.left(),
+            own_properties: self.user_goals.clone(),
+            ..report
+        })
     }
 
-    /// Returns the results for the goals of `group`, or `None` if the check has no task for them.
-    fn decision_if_asked(&self, group: GoalGroup, model: &ClusterModel) -> Option<Decision> {
-        let has_task = self.tasks_in(group).next().is_some();
-        if has_task { Some(self.decision(group, model)) } else { None }
+    pub(crate) fn space(&self, placed: &PlacedModels) -> Arc<SearchSpace> {
+        SearchSpace::new(placed.clone(), self.past.is_some())
+    }
+
+    /// Adds to `report` the passes and the findings of the goals that the models of `space`
+    /// evaluate themselves: one outcome, or the built-in properties. Returns these goals.
+    fn add_goals_of(
+        &self,
+        space: &Arc<SearchSpace>,
+        report: &mut Report,
+    ) -> Result<Vec<Goal>, ModelError> {
+        let (groups, goals) = match space.sought() {
+            Some(outcome) => (vec![GoalGroup::Outcome(outcome)], vec![Goal::Outcome(outcome)]),
+            None => (vec![GoalGroup::Main, GoalGroup::History], self.property_goals()),
+        };
+        for group in groups.into_iter().filter(|group| self.tasks_in(*group).next().is_some()) {
+            let decision = self.decision(group, space.model());
+            if Arc::ptr_eq(space, &report.space) && report.no_abstraction.is_none() {
+                report.no_abstraction = decision.no_abstraction;
+            }
+            report.passes.push((group, decision.exploration));
+        }
+        for goal in &goals {
+            report.findings.push(self.finding(*goal, space)?);
+        }
+        Ok(goals)
+    }
+
+    /// Builds the finding for `goal` from the records of its searches in `space`.
+    pub(crate) fn finding(
+        &self,
+        goal: Goal,
+        space: &Arc<SearchSpace>,
+    ) -> Result<Finding, ModelError> {
+        let (_, method) = self.verdict(goal);
+        let run = self.runs(goal).next();
+        let status =
+            if method.is_some() { goal.status(run.is_some()) } else { Status::Inconclusive };
+        let trace = run.map(|(run, found_by)| self.trace(run, found_by)).transpose()?;
+        // If a lemma (a property that holds) rules out an outcome, the searches for that lemma say
+        // how far the verdict on the outcome reaches.
+        let deciding = self.basis(goal);
+        let is_partial = matches!(method, None | Some(Method::Bounded));
+        Ok(Finding {
+            expected: goal.expected(self.scenario),
+            method,
+            cleared: if is_partial { self.cleared_in_each(deciding).collect() } else { Vec::new() },
+            heartbeats: self.heartbeats(deciding),
+            covers_heartbeats: goal.has_flag()
+                && self.tasks_for(deciding).all(|task| task.covers_heartbeats(deciding)),
+            lemma: if let Goal::Lemma(lemma) = deciding { Some(lemma) } else { None },
+            ..Finding::new(goal, space, status, trace)
+        })
+    }
+
+    /// Converts `run` to a trace that names its goal.
+    fn trace(&self, run: &Run, found_by: Method) -> Result<Trace, ModelError> {
+        let plain = |model: &ClusterModel| Trace::new(model, None, &run.actions);
+        let mut trace = match run.goal {
+            Goal::Violation(property) | Goal::Lemma(property) => {
+                let model = run.model.clone();
+                let model =
+                    if property == Property::Linearizable { model.with_history() } else { model };
+                Trace::new(&model, Some(property), &run.actions)
+            }
+            // The run's model asks only for this outcome. The trace gets a model with all the
+            // properties and outcomes of the user's scenario.
+            Goal::Outcome(_) => {
+                let scenario = run.model.scenario().clone().asking_as(self.scenario);
+                plain(&model_like(&run.model, &scenario)?)
+            }
+            Goal::Example(marks) => plain(&run.model).reaching(&mechanisms(marks)),
+            Goal::User { name, is_wanted: false, is_liveness } => {
+                plain(&run.model).refuting(name, is_liveness)
+            }
+            Goal::User { .. } => plain(&run.model),
+        };
+        // Only a search of the full model is sure to find a shortest run.
+        trace.may_be_longer = found_by != Method::Exhaustive;
+        Ok(trace)
     }
 
     /// Returns a goal for each property that gets a verdict. First come the checked properties of
@@ -109,7 +159,7 @@ impl Query<'_> {
 
     /// Returns the counts of the searches for each lemma: a property that holds, and thereby shows
     /// that a line of `[outcomes]` never happens.
-    fn lemma_counts(&self) -> Vec<Exploration<Action>> {
+    fn lemma_counts(&self) -> Vec<(GoalGroup, Exploration<Action>)> {
         let deciding_goals =
             Vec::from_iter(self.lemmas.iter().map(|(line, _)| self.basis(Goal::Outcome(*line))));
         let mut counts = Vec::new();
@@ -118,26 +168,10 @@ impl Query<'_> {
         for task in self.tasks.iter().filter(|task| !task.is_later_placement) {
             let is_lemma = matches!(task.group, GoalGroup::Lemma(_));
             if is_lemma && deciding_goals.contains(&task.goals[0]) {
-                counts.push(self.counts(task));
+                counts.push((task.group, self.counts(task)));
             }
         }
         counts
-    }
-
-    /// Returns the verdict on `goal`, together with the verdict that the scenario expects.
-    pub(crate) fn judgement(&self, goal: Goal) -> Judgement {
-        let listed =
-            self.scenario.expect.iter().find(|(property, _)| Goal::Violation(*property) == goal);
-        let expected = match listed {
-            Some((_, expected)) => *expected,
-            // A property that the scenario does not list is one of the checker's own assumptions
-            // about the protocol code, and so should hold.
-            None if matches!(goal, Goal::Violation(_)) => Some(Expectation::Holds),
-            None => None,
-        };
-        let property = goal.flag();
-        let (verdict, _) = self.verdict(goal);
-        Judgement { property, verdict, expected }
     }
 
     /// Returns the property of each decided goal, with the kind of search that has decided it.
@@ -150,40 +184,6 @@ impl Query<'_> {
             }
         }
         methods
-    }
-
-    /// Collects the private parts of the report on `goals`, except for the two lists of searches.
-    fn details(&self, goals: &[Goal]) -> Details {
-        let mut details = Details {
-            is_paused: self.tasks.iter().any(|task| self.is_paused(task)),
-            has_past: self.past.is_some(),
-            extent: self.extent(goals),
-            limits_left: self.deadline.left(),
-            followed_steps: self.followed_steps(),
-            ..Details::default()
-        };
-        for &goal in goals {
-            let property = goal.flag();
-            // If a lemma (a property that holds) rules out an outcome, the searches for that lemma
-            // say how far the verdict on the outcome reaches.
-            let deciding_goal = self.basis(goal);
-            if let Goal::Lemma(lemma) = deciding_goal {
-                details.lemma = Some(lemma);
-            }
-            if let Some((run, _)) = self.runs(deciding_goal).next() {
-                details.refuting.push((property, run.model.clone()));
-            }
-            if let Some(delays) = self.heartbeats(deciding_goal) {
-                details.heartbeats.push((property, delays));
-            }
-            if self.tasks_for(deciding_goal).all(|task| task.covers_heartbeats(deciding_goal)) {
-                details.with_all_heartbeats.push(property);
-            }
-            for cleared in self.cleared_in_each(deciding_goal) {
-                details.cleared.push((property, cleared));
-            }
-        }
-        details
     }
 
     /// Returns the bound on delays up to which no run meets `goal` in any placement of the keys,
@@ -318,7 +318,7 @@ impl Query<'_> {
             // Count the steps of each kind of action only in a search of the full model, or in a
             // search with a bound on delays if the scenario itself has such a bound.
             let is_bounded_like_scenario =
-                matches!(plan.search, Search::Delays(_)) && self.scenario.delays().is_some();
+                matches!(plan.search, Search::Delays(_)) && self.scenario.search.delays.is_some();
             if plan.search == Search::Full || is_bounded_like_scenario {
                 sum.coverage = sum.coverage.with(counts.coverage);
             }
@@ -349,7 +349,7 @@ impl Query<'_> {
         // `reaches`.
         let has_searched_without_delays =
             task.records.iter().any(|record| record.plan.search == Search::Delays(0));
-        let is_unbounded = self.scenario.delays().is_none();
+        let is_unbounded = self.scenario.search.delays.is_none();
         if has_searched_without_delays && is_unbounded && !task.has_reached_all() {
             return Some("a mechanism of `reaches` was not reached early");
         }
@@ -357,17 +357,7 @@ impl Query<'_> {
     }
 }
 
-impl Report {
-    /// How far an inconclusive check came: the depth up to which it has searched the full model,
-    /// and the number of steps of its random walks.
-    #[doc(hidden)]
-    pub fn extent(&self) -> Option<(u32, u64)> {
-        self.details.extent
-    }
-}
-
 /// A summary of one search, for `--verbose` and `--json`. `docs/search.md` explains the fields.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Searched {
     /// The name of the kind of search, such as `full` or `walks`.
@@ -388,12 +378,12 @@ pub struct Searched {
     /// The reason why the search has ended.
     pub end: &'static str,
     /// The names of the goals for which the search has sought a run.
-    pub asked: Vec<&'static str>,
+    pub asked: Vec<String>,
     /// The names of the goals for which the search has found a run.
-    pub refuted: Vec<&'static str>,
+    pub refuted: Vec<String>,
     /// The names of the goals for which the search has visited all its runs, and found no run other
     /// than those that it has recorded.
-    pub cleared: Vec<&'static str>,
+    pub cleared: Vec<String>,
 }
 
 impl Searched {
@@ -421,7 +411,7 @@ impl Searched {
             End::Limit(limit) => limit.reason(),
         };
         let plan = record.plan;
-        let name = |goal: &Goal| goal.name(task.model.scenario());
+        let name = |goal: &Goal| goal.name(task.model.scenario()).to_string();
         let steps = record.counts.progress.generated;
         Some(Searched {
             kind: plan.search.name(),

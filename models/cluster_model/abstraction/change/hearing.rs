@@ -17,13 +17,12 @@ use crate::abstraction::{AbstractState, Abstraction};
 use crate::packed::PackedAction;
 use crate::packed::cache::{Cache, List, Lists, key};
 use crate::packed::parts::Packet;
-use crate::rules::network::is_gossip;
 use crate::state::event::{self, Event};
 use crate::state::hashed::{fingerprint, long_fingerprint};
 use crate::state::{Action, Hashed, Host, Process};
 use dynamo_protocol::door::{Ambient, Effect, Timer};
 use dynamo_protocol::ids::NodeId;
-use dynamo_protocol::internal::{forget_confirmations, forget_peers_behind};
+use dynamo_protocol::inspect::{forget_confirmations, forget_peers_behind};
 use dynamo_scenario::Kind;
 use smallvec::SmallVec;
 
@@ -321,10 +320,10 @@ impl Abstraction {
                 cache.listener(Hashed::new(after))
             };
             let sent = event::sent(&effects, NodeId(action.node.into()));
-            let gossip = sent.filter(|envelope| is_gossip(&envelope.message));
+            let gossip = sent.filter(|envelope| envelope.message.is_gossip());
             let gossip = cache.gossip.add(gossip.map(|sent| self.real.pack_envelope(&sent)));
             effects.0.retain(|effect| match effect {
-                Effect::Send { message, .. } => !is_gossip(message),
+                Effect::Send { message, .. } => !message.is_gossip(),
                 _ => matches!(effect, Effect::Reply { .. }),
             });
             let others = (!effects.0.is_empty()).then(|| fingerprint(&effects.0));

@@ -27,11 +27,10 @@ pub(super) mod views;
 use crate::abstraction::caches::Caches;
 use crate::abstraction::steps::Meet;
 use crate::abstraction::{AbstractState, Abstraction};
-use crate::rules::network::is_gossip;
 use crate::state::event::Event;
 use crate::subsets::bounded::Class;
 use dynamo_protocol::door::Timer;
-use dynamo_scenario::{FaultMode, Property, Scenario};
+use dynamo_scenario::{Property, Scenario};
 
 /// Whether the coarse form of the abstraction can check `property` in a scenario that changes the
 /// layout (one with `[membership]`).
@@ -40,15 +39,15 @@ pub(super) fn can_judge(scenario: &Scenario, property: Property) -> bool {
     // operator's command, or a lasting fault: both depend on that order.
     Class::of(property) == Class::Safety
         && property != Property::NoFalseFailure
-        && dynamo_scenario::internal::waits(scenario).is_empty()
-        && !scenario.faults.has(FaultMode::Lasting)
+        && scenario.waits.is_empty()
+        && !scenario.faults.lasting
 }
 
 /// Whether `event` is part of a layout change: a gossip message or timer, an operator's command, or
 /// the timer of the cleanup after the change.
 pub(super) fn is_of_a_change(event: &Event) -> bool {
     match event {
-        Event::Message(envelope, _) => is_gossip(&envelope.message),
+        Event::Message(envelope, _) => envelope.message.is_gossip(),
         Event::Commands(_) | Event::Timer(Timer::Settle | Timer::Gossip(_)) => true,
         _ => false,
     }

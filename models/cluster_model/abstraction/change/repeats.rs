@@ -11,7 +11,6 @@ use crate::abstraction::caches::{Caches, cached};
 use crate::abstraction::steps::{Meet, Packets};
 use crate::abstraction::{AbstractState, Abstraction};
 use crate::packed::parts::Packet;
-use crate::rules::network::is_gossip;
 use crate::state::event::Event;
 use crate::state::hashed::long_fingerprint;
 use crate::state::{Envelope, Hashed};
@@ -89,7 +88,7 @@ impl Abstraction {
             };
             let Some(next) = next else { break };
             let Some(receiver) = hosts.get_mut(&next.to.0) else { continue };
-            if !is_gossip(&next.message) && receiver.up().is_some_and(|up| up.view() == next.view) {
+            if !next.message.is_gossip() && receiver.up().is_some_and(|up| up.view() == next.view) {
                 if (next.to, next.message.request()) == (request.to, request.message.request()) {
                     return true;
                 }

@@ -26,7 +26,7 @@ use crate::state::hashed::long_fingerprint;
 use crate::state::{Action, Hashed, Host};
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::NodeId;
-use dynamo_protocol::internal::heard_of_peers;
+use dynamo_protocol::inspect::heard_of_peers;
 use std::collections::HashMap;
 use std::sync::{Arc, MutexGuard, PoisonError};
 

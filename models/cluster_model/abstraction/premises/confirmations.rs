@@ -11,14 +11,13 @@ use crate::abstraction::change::board::is_announced;
 use crate::abstraction::met::Met;
 use crate::abstraction::roles::Role;
 use crate::packed::premise::{Checked, GoesOn, each, ensure};
-use crate::rules::network::is_gossip;
 use crate::state::event::{self, Event};
 use crate::state::hashed::fingerprint;
 use crate::state::{Envelope, Hashed, Host, Process};
 use dynamo_engine::Threads;
 use dynamo_protocol::door::Effect;
 use dynamo_protocol::ids::NodeId;
-use dynamo_protocol::internal::forget_peers_behind;
+use dynamo_protocol::inspect::forget_peers_behind;
 use std::collections::BTreeSet;
 
 /// The result of a sequence of events at one node: its state afterwards, and what it has sent.
@@ -115,7 +114,7 @@ impl Abstraction {
         let effects = after.host.take(self.model().variant(), event).unwrap_or_default();
         let Some(node) = after.host.up() else { return after };
         for sent in event::sent(&effects, node.id()) {
-            if is_gossip(&sent.message) {
+            if sent.message.is_gossip() {
                 after.gossip.push(sent);
             } else if self.role(&sent) != Role::Repair {
                 after.others.insert(sent.short_hash());
@@ -131,7 +130,7 @@ impl Abstraction {
 /// search itself already tries them after each sequence of postponed gossip.
 fn is_gossip_event(event: &Event) -> bool {
     match event {
-        Event::Message(envelope, _) => is_gossip(&envelope.message),
+        Event::Message(envelope, _) => envelope.message.is_gossip(),
         _ => matches!(event, Event::Timer(dynamo_protocol::door::Timer::Gossip(_))),
     }
 }

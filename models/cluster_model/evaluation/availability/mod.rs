@@ -38,7 +38,6 @@ use smallvec::{SmallVec, smallvec};
 use std::collections::HashSet;
 use std::sync::atomic::Ordering;
 
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unanswered {
     pub property: Property,
@@ -71,7 +70,6 @@ impl ClusterModel {
     /// Finds requests that cannot succeed from `state`. Returns the first such request for each
     /// `available-*` property in `open`. `known` caches earlier results and records whether a
     /// search hit a limit. In that case the list may be incomplete.
-    #[doc(hidden)]
     pub fn unanswered(
         &self,
         state: &State,

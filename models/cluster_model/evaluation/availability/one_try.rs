@@ -16,7 +16,6 @@ use dynamo_engine::Known;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{AnyLayout, Message};
 use dynamo_protocol::policy::Policy;
-use dynamo_scenario::FaultMode;
 use std::collections::HashSet;
 
 impl ClusterModel {
@@ -56,7 +55,7 @@ impl ClusterModel {
         let scenario = self.scenario();
         self.prunes()
             && scenario.membership.is_none()
-            && !scenario.faults.has(FaultMode::DiskCheck)
+            && !scenario.faults.disk_check
             && scenario.cluster.policy == Policy::default()
             && self.variant().is_shipped()
     }

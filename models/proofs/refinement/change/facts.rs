@@ -15,7 +15,6 @@ use crate::refinement::state::{Fact, USUAL_FACTS};
 use crate::refinement::universe::Universe;
 use dynamo_protocol::door::{Effect, Input};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
-use dynamo_protocol::internal::wants_only_gained;
 use dynamo_protocol::membership::{Membership, Phase};
 use dynamo_protocol::merkle::Hash;
 use dynamo_protocol::message::{Answer, AnyLayout, Message, SameLayout};
@@ -256,8 +255,7 @@ impl<'a> Facts<'a> {
                 refill, after, objects, next, ..
             }) => {
                 let covers = after.as_ref() < Some(key) && next.as_ref().is_none_or(|it| key <= it);
-                let is_omitted =
-                    wants_only_gained(*refill) && self.line.is_owner(view.from, receiver);
+                let is_omitted = refill.only_gained && self.line.is_owner(view.from, receiver);
                 if covers
                     && !is_omitted
                     && self.line.owns(view, sender)

@@ -8,7 +8,7 @@ use crate::disk::{Disk, Entry};
 use crate::{Checked, Variant, require};
 use dynamo_protocol::door::{Ambient, Effect, Input, Note, Start, Timer};
 use dynamo_protocol::ids::{ClientId, Key, NodeId};
-use dynamo_protocol::internal::doubted_with;
+use dynamo_protocol::inspect::doubted_with;
 use dynamo_protocol::message::{Message, SameLayout};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::store::{Record, RecordKey, Store as _};

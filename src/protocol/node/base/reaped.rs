@@ -2,13 +2,16 @@
 //!
 //! Old copies can bring deleted values back even after `reap` is turned off. So a node sets
 //! [`Flag::Reaped`] when it starts with `reap` off, on a disk that was last used with `reap` on.
-//! Joining nodes and nodes with a new disk learn the flag from their peers
-//! ([`Extension::HasReaped`]).
+//! Joining nodes and nodes with a new disk learn the flag from their peers, which send a `Reap`
+//! without tombstones.
 
 use super::{Base, Flag, Recovery};
 use crate::ids::NodeId;
-use crate::message::{AnyLayout, Extension, Message, SameLayout};
+use crate::message::{AnyLayout, Message, SameLayout};
 use crate::store::{Record, RecordKey};
+use alloc::vec::Vec;
+
+const HAS_REAPED: SameLayout = SameLayout::Reap { tombstones: Vec::new() };
 
 impl Base {
     /// Whether tombstones may have been removed, now or at any earlier time.
@@ -47,7 +50,7 @@ impl Base {
             Message::AnyLayout(AnyLayout::AskMark { .. })
                 if self.config.gossips() && self.may_have_reaped() =>
             {
-                self.send(peer, Extension::HasReaped);
+                self.send(peer, HAS_REAPED);
             }
             Message::AnyLayout(AnyLayout::News(_) | AnyLayout::Gossip { asks: true, .. })
             | Message::SameLayout(SameLayout::RefillAsk { .. }) => self.tell_of_reaping(peer),
@@ -57,7 +60,7 @@ impl Base {
 
     pub(crate) fn tell_of_reaping(&mut self, peer: NodeId) {
         if !self.config.settings().reap && self.is(Flag::Reaped) {
-            self.send(peer, Extension::HasReaped);
+            self.send(peer, HAS_REAPED);
         }
     }
 }

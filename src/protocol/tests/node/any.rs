@@ -172,7 +172,9 @@ fn background_message() -> BoxedStrategy<Message> {
     let path = vec(0..16_u8, 0..33).prop_map(|nibbles| Path::from_nibbles(&nibbles).unwrap());
     let subtree = (range(), path, btree_map(key(), hash(), 0..3));
     let life = || (0..3_u64).prop_map(Incarnation);
-    let refill = || (life(), 0..2u32).prop_map(|(life, losses)| RefillId { life, losses });
+    let refill = || {
+        (life(), 0..2u32).prop_map(|(life, losses)| RefillId { life, only_gained: false, losses })
+    };
     let pull = (refill(), option::of(key()));
     let next = option::of(key());
     let page =

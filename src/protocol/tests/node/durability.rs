@@ -5,7 +5,6 @@ use dynamo_fixtures::*;
 use dynamo_protocol::config::DurabilityMode::{self, Buffered, Durable, OneDurable};
 use dynamo_protocol::door::{Effect, Ignored, Input, Note, Start, Timer};
 use dynamo_protocol::ids::NodeId;
-use dynamo_protocol::internal::STOP;
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::settings::Settings;
@@ -79,7 +78,7 @@ fn a_clean_stop_keeps_the_counters_until_the_next_crash() {
         let mut n0 = in_mode(mode, 0);
         n0.ask(put(1, "a"));
         n0.node.store_mut().flush();
-        n0.take(STOP);
+        n0.take(Input::Stop);
         assert_eq!(n0.ask(put(2, "b")), ignored(Ignored::NotStarted));
         let mut again = n0.crashed();
         assert!(!takes_fresh_epoch(&mut again, 3), "{mode:?}");

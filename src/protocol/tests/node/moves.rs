@@ -73,7 +73,7 @@ impl Scene {
     /// data.
     fn page(&mut self, to: u64, from: u64, objects: Vec<(Key, Object)>) -> Vec<Effect> {
         let (after, next) = (None, None);
-        let refill = RefillId { life: Incarnation(to), losses: 0 };
+        let refill = RefillId { life: Incarnation(to), only_gained: false, losses: 0 };
         let page = Message::SameLayout(SameLayout::RefillPage {
             refill,
             after,
@@ -213,7 +213,7 @@ fn a_new_owner_counts_when_it_has_fetched_from_all_old_ones() {
     let effects = scene.town.tell(2, 0, &scene.moving);
     assert_eq!(exchanges(&effects), [0, 1]);
     assert!(scene.town.node(2).is_refilling() && !scene.town.node(2).has_done());
-    let refill = RefillId { life: Incarnation(2), losses: 0 };
+    let refill = RefillId { life: Incarnation(2), only_gained: false, losses: 0 };
     let pull = Message::SameLayout(SameLayout::RefillAsk { refill, after: None });
     let effects = scene.town.fire(2, Timer::Exchange(NodeId(0)));
     assert_eq!(sent(&effects), [(0, pull)]);

@@ -12,7 +12,7 @@ use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
 use dynamo_protocol::versions::{Incarnation, Object};
 
 const LIFE: u64 = 9;
-const REFILL: RefillId = RefillId { life: Incarnation(LIFE), losses: 0 };
+const REFILL: RefillId = RefillId { life: Incarnation(LIFE), only_gained: false, losses: 0 };
 
 /// n0 of a cluster with N=3, after it has lost its disk.
 fn lost(w: u8) -> Host {
@@ -235,7 +235,7 @@ fn a_page_that_does_not_go_on_is_ignored() {
 #[test]
 fn pages_of_an_earlier_life_are_ignored() {
     let mut n0 = lost(3);
-    let refill = RefillId { life: Incarnation(LIFE - 1), losses: 0 };
+    let refill = RefillId { life: Incarnation(LIFE - 1), only_gained: false, losses: 0 };
     let objects = vec![(Key::from(KEY), object(1, "a"))];
     let (after, next, lost) = (None, None, None);
     let early = Message::SameLayout(SameLayout::RefillPage { refill, after, objects, next, lost });
@@ -264,7 +264,7 @@ fn what_others_cannot_own_or_read_is_not_merged() {
 /// Returns its answer to `pull`, a request for a page of its data.
 fn page_of_lost(pull: Message, life: u64, merged: &[u64]) -> Message {
     let (mut n1, _) = Setup { nodes: 3, ..USUAL }.amnesiac(1, life);
-    let refill = RefillId { life: Incarnation(life), losses: 0 };
+    let refill = RefillId { life: Incarnation(life), only_gained: false, losses: 0 };
     let (objects, next, lost) = (Vec::new(), None, None);
     let page =
         Message::SameLayout(SameLayout::RefillPage { refill, after: None, objects, next, lost });

@@ -5,7 +5,6 @@ use super::town::{Town, member};
 use dynamo_fixtures::*;
 use dynamo_protocol::door::{Effect, Ignored, Input, Note, Timer};
 use dynamo_protocol::ids::{ClientId, RequestId};
-use dynamo_protocol::internal::STOP;
 use dynamo_protocol::limits::MAX_CONTEXT_ACTORS;
 use dynamo_protocol::membership::Step;
 use dynamo_protocol::message::{Answer, AnyLayout, Message, Refusal};
@@ -86,7 +85,7 @@ fn with_counters(is_stopped_cleanly: bool) -> Disk {
     let mut n0 = USUAL.node(0);
     n0.take(Input::Mark);
     if is_stopped_cleanly {
-        n0.take(STOP);
+        n0.take(Input::Stop);
     }
     n0.node.store().crashed()
 }
@@ -338,7 +337,7 @@ fn restart_cleanly(hosts: &mut [Host], ids: &[usize], number: u64) {
     }
     for &id in ids {
         let ambient = hosts[id].ambient;
-        hosts[id].take(STOP);
+        hosts[id].take(Input::Stop);
         hosts[id] = hosts[id].crashed();
         hosts[id].ambient = ambient;
     }

@@ -4,7 +4,6 @@
 use dynamo_fixtures::*;
 use dynamo_protocol::door::{Effect, Ignored, Input, Note, Start, Timer};
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId, Value};
-use dynamo_protocol::internal::STOP;
 use dynamo_protocol::limits::SWEEP_BATCH;
 use dynamo_protocol::merkle::{self, Hash};
 use dynamo_protocol::message::{Answer, AnyLayout, Message, Operation, Request, SameLayout};
@@ -119,7 +118,7 @@ fn a_clean_stop_during_a_sweep_keeps_no_counter_from_before_the_crash() {
     let (mut host, _) = restart(&full());
     while host.node.is_sweeping() {
         let mut stopped = host.clone();
-        stopped.take(STOP);
+        stopped.take(Input::Stop);
         let mut again = restart(&stopped).0;
         finish(&mut again);
         assert_indexed(&again);

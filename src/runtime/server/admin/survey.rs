@@ -54,7 +54,7 @@ impl Survey {
         self.differ = differ;
     }
 
-    pub(crate) fn compare_keys(&mut self, is_deep: bool, ask: &mut AskPages<'_>) -> Option<bool> {
+    pub fn compare_keys(&mut self, is_deep: bool, ask: &mut AskPages<'_>) -> Option<bool> {
         let membership = self.membership()?;
         let begin = || CatchUp::new(&membership, &self.differ, is_deep);
         self.catch_up.get_or_insert_with(begin).step(ask)

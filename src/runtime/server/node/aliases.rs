@@ -76,22 +76,10 @@ impl Server {
     }
 
     /// Returns the name that this node puts into its pong: its alias or its id. `nonce` is the
-    /// nonce of the ping, which usually says which of the two the sender wants.
-    pub(super) fn name_in_pong(&mut self, address: SocketAddr, nonce: u64) -> NodeId {
-        let gets_alias = match PingFor::of(nonce) {
-            Some(wanted) => wanted == PingFor::Alias,
-            // The ping does not say what it wants, so it may come from a client of version 0.1.6.
-            // Such a client repeats a put only after a pong from the node that got the put. If this
-            // node may have forgotten that put, it answers with its alias. The client then thinks
-            // that a different node answers, and does not repeat the put.
-            None => {
-                !self.trusts(address)
-                    && self.endpoint.may_repeat_earlier_put(address)
-                    && self.lately_forgotten().is_some()
-            }
-        };
+    /// nonce of the ping, which says whether the sender wants the alias.
+    pub(super) fn name_in_pong(&self, nonce: u64) -> NodeId {
         match self.endpoint.alias {
-            Some(alias) if gets_alias => alias,
+            Some(alias) if PingFor::of(nonce) == Some(PingFor::Alias) => alias,
             _ => self.node.id(),
         }
     }

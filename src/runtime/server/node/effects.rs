@@ -46,19 +46,16 @@ impl Server {
     /// Whether the node must stop before it commits or sends anything more. This is so if its disk
     /// is an old backup and the cluster removes tombstones (`reap = "on"`). If the node continued,
     /// the backup could bring deleted values back.
-    #[doc(hidden)]
     pub fn must_stop(&self) -> bool {
         self.observed.old_disks > 0 && self.config.settings().reap
     }
 
     /// How many times since the start the core has concluded that its disk is an old backup.
-    #[doc(hidden)]
     pub fn old_disks(&self) -> u64 {
         self.observed.old_disks
     }
 
     /// How many tombstones the core has removed since the start.
-    #[doc(hidden)]
     pub fn reaped(&self) -> u64 {
         self.observed.reaped
     }
@@ -141,7 +138,7 @@ impl Server {
             self.endpoint.counters.count("unsendable");
         }
         let mut untried = [None; 2];
-        if is_gossip(frame) {
+        if matches!(frame, Frame::Peer { message, .. } if message.is_gossip()) {
             let staged = self.book.staged(to).filter(|_| self.named.contains(&to));
             // Gossip also goes to the member's address in the configuration file, but only while
             // the member does not answer pings. A member sends from the address at which it was
@@ -187,11 +184,6 @@ impl Server {
             );
         }
     }
-}
-
-fn is_gossip(frame: &Frame) -> bool {
-    let Frame::Peer { message: Message::AnyLayout(message), .. } = frame else { return false };
-    matches!(message, AnyLayout::Gossip { .. } | AnyLayout::News(_))
 }
 
 /// Returns a random number from [0, 1).

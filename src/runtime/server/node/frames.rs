@@ -136,8 +136,7 @@ impl Server {
             | Frame::Import { .. }
                 if self.node.is_verifying() => {}
             Frame::Ping { nonce } => {
-                let (node, clock_ms) =
-                    (self.name_in_pong(address, nonce), self.now.clock_us / 1000);
+                let (node, clock_ms) = (self.name_in_pong(nonce), self.now.clock_us / 1000);
                 self.notify(address);
                 self.send_to(address, &Frame::Pong { nonce, node, clock_ms });
             }

@@ -135,11 +135,7 @@ impl Server {
     pub(super) fn watch_outflow(&mut self, to: NodeId, message: &Message) {
         self.watch_puts(message);
         if is_repair(message) && large_background(message).is_some() && self.is_quiet() {
-            // Do not start an early anti-entropy exchange with a node that runs an earlier release.
-            // If its disk were full, it would drop the objects and immediately ask for them again.
-            // Earlier releases are those that cannot read `Frame::Outline`.
-            let address =
-                self.book.of(to).first().copied().filter(|it| self.endpoint.reads_outlines(*it));
+            let address = self.book.of(to).first().copied();
             self.inflow.repaired.extend(address.map(|address| (to, address)));
         }
     }

@@ -87,7 +87,7 @@ impl Server {
         }
     }
 
-    pub(crate) fn withholds_hints(&self) -> bool {
+    pub fn withholds_hints(&self) -> bool {
         // If the cluster removes tombstones (`reap`), a former member never hands off its hints.
         // Wrong addresses in its configuration file then make no difference.
         !self.config.settings().reap && self.book.withholds_hints()

@@ -400,6 +400,12 @@ impl Server {
         self.endpoint.next(self.now.at)
     }
 
+    /// Returns whether the socket may send the last datagram from [`Server::next_datagram`] in one
+    /// batch with other datagrams.
+    pub fn last_batching(&self) -> dynamo_transport::batching::Batching {
+        self.endpoint.batching
+    }
+
     /// Returns when the next event-loop iteration must begin, even if no datagram arrives.
     pub fn next_deadline(&self) -> Option<Duration> {
         if !self.examinations.is_empty() {

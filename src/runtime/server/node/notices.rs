@@ -30,7 +30,7 @@ impl Server {
 
     /// Returns the highest id of a client session whose puts the node may have forgotten. Returns
     /// `None` if there is none, or if that session is too old to be still in use.
-    pub(super) fn lately_forgotten(&self) -> Option<ClientId> {
+    fn lately_forgotten(&self) -> Option<ClientId> {
         let oldest_ms = (self.now.clock_us / 1000).saturating_sub(MAX_SESSION_AGE_MS);
         self.node.forgotten_sessions().filter(|last| session_started_ms(*last) > oldest_ms)
     }

@@ -10,7 +10,7 @@
 
 use super::Server;
 use dynamo_protocol::ids::{Key, NodeId};
-use dynamo_protocol::internal::expects_in_page;
+use dynamo_protocol::inspect::expects_in_page;
 use dynamo_protocol::limits::{MAX_PAGE_BYTES, MAX_PAGE_RECORDS};
 use dynamo_protocol::membership::View;
 use dynamo_protocol::merkle::Hash;
@@ -70,8 +70,7 @@ impl Server {
         let bytes: usize = sizes.filter(|bytes| *bytes > MIN_OBJECT_BYTES).sum();
         let pays = |address: &SocketAddr| {
             let round_trip = self.endpoint.round_trip(*address).unwrap_or_default();
-            self.endpoint.reads_outlines(*address)
-                && bytes as u128 >= round_trip.as_millis() * BYTES_PER_MS
+            bytes as u128 >= round_trip.as_millis() * BYTES_PER_MS
         };
         !self.outlines.sends_whole && bytes > 0 && self.book.of(to).iter().all(pays)
     }
@@ -147,9 +146,7 @@ impl Server {
     }
 }
 
-/// Returns the hash of a page's objects. For a single object, it equals that object's hash, as
-/// earlier releases expect. With several objects, the hash never matches in those releases, so they
-/// ask for the full page.
+/// Returns the hash of a page's objects. For a single object, it equals that object's hash.
 fn hash_of(objects: &[(Key, Object)]) -> Hash {
     let hashes = objects.iter().map(|(key, object)| Hash::of_object(key, object));
     let chain = |earlier: Hash, next: Hash| {

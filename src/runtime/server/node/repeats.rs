@@ -15,7 +15,7 @@ use super::Server;
 use crate::delays::Lengths;
 use dynamo_protocol::door::{Input, Timer};
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
-use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
+use dynamo_protocol::message::{AnyLayout, Message, Role, SameLayout};
 use dynamo_transport::alias::INTRODUCTION;
 use dynamo_transport::codec::{self, Frame};
 use dynamo_transport::round_trip::RoundTrip;
@@ -102,11 +102,9 @@ struct Sent {
 }
 
 impl Sent {
-    fn message(&self) -> Option<&SameLayout> {
-        match &self.frame {
-            Frame::Peer { message: Message::SameLayout(message), .. } => Some(message),
-            _ => None,
-        }
+    fn role(&self) -> Option<Role> {
+        let Frame::Peer { message, .. } = &self.frame else { return None };
+        Some(message.role())
     }
 }
 
@@ -197,7 +195,7 @@ impl Repeats {
         // belongs to.
         if let Some(sent) = link.unanswered.remove(&id)
             && sent.repeats == 0
-            && sent.message().is_some()
+            && !matches!(sent.role(), Some(Role::Forward(_)))
         {
             link.round_trip.measured(now - sent.first);
         }
@@ -297,7 +295,7 @@ impl Server {
             // The peer has missed several pings, so this node may be cut off from the network.
             // Count the wait as a stall, which warns clients long before the failure detector
             // reacts.
-            if is_urgent && link.pings > 2 && sent.message().is_some() {
+            if is_urgent && link.pings > 2 && !matches!(sent.role(), Some(Role::Forward(_))) {
                 self.note_delay(sent.first, now);
             }
             let overdue = if is_urgent { sent.last + interval } else { Duration::MAX };
@@ -335,7 +333,7 @@ impl Server {
     /// retransmitted. A put that already has its quorum still needs the answers of the other
     /// replicas, because the core would suspect a replica that does not answer.
     fn is_awaited(&self, id: RequestId, peer: NodeId, sent: &Sent) -> bool {
-        let is_put = matches!(sent.message(), Some(SameLayout::Replicate { .. }));
+        let is_put = matches!(sent.role(), Some(Role::Write(_)));
         // A forwarded put that still waits for the peer's alias has not been sent yet. It is kept
         // for as long as the core waits for its answer, up to `max_delay`.
         let Repeats { interval, max_delay, .. } = self.repeats;
@@ -358,8 +356,7 @@ impl Server {
                 && codec::pack_stamped(self.endpoint.cluster(), &sent.frame)
                     .is_ok_and(|packed| packed.count() == 1)
         });
-        let asks_for_copy =
-            matches!(sent.message(), Some(SameLayout::Read { .. } | SameLayout::Confirm { .. }));
+        let asks_for_copy = matches!(sent.role(), Some(Role::Read(_) | Role::Confirm(_)));
         let is_idle = || !self.book.of(peer).iter().any(|at| self.endpoint.has_transfer_with(*at));
         (is_small || !self.config.settings().reap) && ((is_small && !asks_for_copy) || is_idle())
     }

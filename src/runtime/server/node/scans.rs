@@ -8,7 +8,7 @@
 
 use super::Server;
 use dynamo_protocol::door::{Input, Timer};
-use dynamo_protocol::internal::SCAN_BATCH_BYTES;
+use dynamo_protocol::limits::BATCH_BYTES;
 use dynamo_protocol::limits::SETTLE_BATCH;
 use dynamo_protocol::message::{AnyLayout, Message, Operation};
 use std::time::Duration;
@@ -32,7 +32,7 @@ pub(super) struct Scans {
 /// create counts with the size of its values plus a fixed overhead, but at most as one full batch.
 fn weight(input: &Input) -> usize {
     let of_record =
-        |value_bytes: usize| (value_bytes + SCAN_BATCH_BYTES / SETTLE_BATCH).min(SCAN_BATCH_BYTES);
+        |value_bytes: usize| (value_bytes + BATCH_BYTES / SETTLE_BATCH).min(BATCH_BYTES);
     match input {
         Input::Client { request, .. }
         | Input::Peer { message: Message::AnyLayout(AnyLayout::Forward(request)), .. } => {
@@ -76,7 +76,7 @@ impl Server {
     /// Runs one extra batch of the background scan for each half batch of data that writes have
     /// added. The scan therefore advances faster than the store grows.
     pub(super) fn keep_scan_ahead(&mut self) {
-        while let Some(rest) = self.scans.debt.checked_sub(SCAN_BATCH_BYTES / 2) {
+        while let Some(rest) = self.scans.debt.checked_sub(BATCH_BYTES / 2) {
             self.scans.debt = rest;
             if self.timers.cancel(Timer::Settle) {
                 self.step(Input::Timer(Timer::Settle));

@@ -174,7 +174,7 @@ impl<F: Files> Log<F> {
     /// Like [`Log::readable`], but for copying a damaged log. If recovery could read every page, an
     /// I/O error is returned instead of skipping the record. The record is then known to be intact,
     /// and may be the only copy of its data.
-    pub(crate) fn salvage(&self) -> impl Iterator<Item = io::Result<(RecordKey, Record)>> {
+    pub fn salvage(&self) -> impl Iterator<Item = io::Result<(RecordKey, Record)>> {
         self.index.after(None).filter_map(|(name, place)| match self.read(place) {
             Ok(record) => Some(Ok((name, record))),
             Err(Failure::Io(error)) if !self.gaps.has_unreadable_page => Some(Err(error)),
@@ -213,7 +213,7 @@ impl<F: Files> Log<F> {
         self.index.after(Some(name)).map(|(name, _)| name)
     }
 
-    pub(crate) fn first_name(
+    pub fn first_name(
         &self,
         from: Bound<&RecordKey>,
         horizon_of: Option<NodeId>,
@@ -221,7 +221,7 @@ impl<F: Files> Log<F> {
         self.index.first(from, horizon_of)
     }
 
-    pub(crate) fn fix_horizon(&mut self, reader: NodeId) {
+    pub fn fix_horizon(&mut self, reader: NodeId) {
         self.index.fix_horizon(reader);
     }
 

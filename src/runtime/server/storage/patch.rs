@@ -82,7 +82,7 @@ impl<F: Files> Log<F> {
     }
 
     /// Copies the bytes that [`Log::patch`] would overwrite or remove to `out`.
-    pub(crate) fn save_damaged(&self, out: &mut impl io::Write) -> io::Result<()> {
+    pub fn save_damaged(&self, out: &mut impl io::Write) -> io::Result<()> {
         let Some(patches) = self.all_patches() else { return Ok(()) };
         for (file, length) in self.files.list()? {
             if self.sealed.get(&file) == Some(&0) {
@@ -97,7 +97,7 @@ impl<F: Files> Log<F> {
         Ok(())
     }
 
-    pub(crate) fn damaged_records(&self) -> &[Option<RecordKey>] {
+    pub fn damaged_records(&self) -> &[Option<RecordKey>] {
         &self.gaps.records
     }
 

@@ -45,7 +45,7 @@ impl<F: Files> Log<F> {
     }
 
     /// Like [`Log::open`], for the store of a node that is configured with `versioning`.
-    pub(crate) fn open_as(
+    pub fn open_as(
         files: F,
         answered: Option<(Generation, u64)>,
         mut versioning: Option<Versioning>,

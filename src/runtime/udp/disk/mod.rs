@@ -24,7 +24,6 @@ mod sabotage;
 
 pub use error::DiskError;
 #[cfg(feature = "museum")]
-#[doc(hidden)]
 pub use sabotage::Sabotage;
 
 use super::files::LogFiles;
@@ -266,8 +265,7 @@ impl Store for Disk {
     fn begins(&mut self, input: &Input) {
         self.room.begins(input, |key| {
             let name = RecordKey::Object(key.clone());
-            dynamo_server::internal::first_name(&self.log, Bound::Included(&name), None)
-                == Some(name)
+            self.log.first_name(Bound::Included(&name), None) == Some(name)
         });
         self.cache.handles(Some(input));
     }
@@ -282,11 +280,11 @@ impl Store for Disk {
     }
 
     fn skim(&self, from: Bound<&RecordKey>) -> Option<(RecordKey, Option<Record>)> {
-        dynamo_server::internal::first_name(&self.log, from, None).map(|name| (name, None))
+        self.log.first_name(from, None).map(|name| (name, None))
     }
 
     fn fix_horizon(&mut self, reader: NodeId) {
-        dynamo_server::internal::fix_horizon(&mut self.log, reader);
+        self.log.fix_horizon(reader);
     }
 
     fn skim_old(
@@ -294,7 +292,7 @@ impl Store for Disk {
         from: Bound<&RecordKey>,
         reader: NodeId,
     ) -> Option<(RecordKey, Option<Record>)> {
-        dynamo_server::internal::first_name(&self.log, from, Some(reader)).map(|name| (name, None))
+        self.log.first_name(from, Some(reader)).map(|name| (name, None))
     }
 
     fn names_after(&self, name: &RecordKey, most: usize) -> Vec<RecordKey> {

@@ -8,7 +8,6 @@ use crate::room::Room;
 use crate::watermark::{Watermark, WatermarkFile};
 use crate::{format, replace};
 use dynamo_protocol::versions::Versioning;
-use dynamo_server::internal::open_log;
 use dynamo_server::storage::{Generation, Opened};
 use std::cell::{Cell, RefCell};
 use std::fs;
@@ -113,8 +112,8 @@ fn read_store(
     let is_on_disk =
         fs::remove_file(folder.join(CLOSED)).is_ok() || files.renew_last().map_err(io)?;
     let watermark = Watermark::read(folder).map_err(io)?;
-    let opened =
-        open_log(files, watermark.answered(), versioning).map_err(|error| failed(folder, error))?;
+    let opened = dynamo_server::storage::Log::open_as(files, watermark.answered(), versioning)
+        .map_err(|error| failed(folder, error))?;
     if !is_on_disk && !opened.has_gap {
         return Err(DiskError::Failed(
             folder.into(),

@@ -7,7 +7,6 @@ use crate::files::{LogFiles, sync_folder};
 use crate::watermark::WatermarkFile;
 use crate::{replace, room};
 use dynamo_protocol::versions::Versioning;
-use dynamo_server::internal::{damaged_records, open_log, salvage, save_damaged};
 use dynamo_server::storage::{Generation, Log, Opened};
 use std::fs::File;
 use std::io::Result;
@@ -26,7 +25,7 @@ const MAX_NAMED: usize = 100;
 /// Prints a warning for each damaged record in `log`, up to `MAX_NAMED`. Returns the number of
 /// damaged records, but at least 1, because the caller has found that the log has a gap.
 pub(super) fn report(folder: &Path, log: &Log<LogFiles>) -> usize {
-    let names = damaged_records(log);
+    let names = log.damaged_records();
     for name in names.iter().take(MAX_NAMED) {
         tracing::warn!("{} in {} is damaged", describe(name.as_ref()), folder.display());
     }
@@ -64,7 +63,7 @@ fn copy(
     log: &Log<LogFiles>,
     versioning: Option<Versioning>,
 ) -> Result<Log<LogFiles>> {
-    replace::build(folder, life, log.last().number, salvage(log))?;
+    replace::build(folder, life, log.last().number, log.salvage())?;
     replace::finish(folder)?;
     tracing::warn!(
         "the store in {} was damaged: the node goes on with what can be read, and keeps the old one beside it",
@@ -86,7 +85,7 @@ fn patch(
     let length = saved.metadata()?.len();
     // If saving fails, truncate the file to its old length. The incomplete copy would otherwise
     // keep the disk full.
-    save_damaged(&log, &mut saved).inspect_err(|_| _ = saved.set_len(length))?;
+    log.save_damaged(&mut saved).inspect_err(|_| _ = saved.set_len(length))?;
     saved.sync_all()?;
     // Write the log's new generation to the watermark file before patching. No batch in the log has
     // that generation until the node's first commit. If the node restarts before then, it sees the
@@ -111,5 +110,5 @@ fn open(
     answered: Option<(Generation, u64)>,
     versioning: Option<Versioning>,
 ) -> Result<Opened<LogFiles>> {
-    open_log(LogFiles::open(&folder.join(STORE))?, answered, versioning)
+    Log::open_as(LogFiles::open(&folder.join(STORE))?, answered, versioning)
 }

@@ -30,7 +30,6 @@ pub(super) struct Saboteur {
 }
 
 impl Disk {
-    #[doc(hidden)]
     pub fn sabotage(&mut self, mistake: Option<Sabotage>) {
         self.saboteur.mistake = mistake;
     }

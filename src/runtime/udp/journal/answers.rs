@@ -233,7 +233,7 @@ impl Store for RecordedStore {
 
     fn skim(&self, from: Bound<&RecordKey>) -> Option<(RecordKey, Option<Record>)> {
         if !self.0.borrow_mut().skips(NAME) {
-            return dynamo_protocol::internal::read_first(self, from);
+            return dynamo_protocol::inspect::read_first(self, from);
         }
         let mut tape = self.0.borrow_mut();
         let answer: Option<Option<RecordKey>> = tape.decode();

@@ -17,6 +17,8 @@
 //! - `END`, and the xxh3 of all writes and effects of the input.
 
 use dynamo_protocol::config::Config;
+use dynamo_protocol::door::Input;
+use dynamo_protocol::ids::ClientId;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::policy::Policy;
 use dynamo_protocol::ring::Layout;
@@ -25,6 +27,9 @@ use dynamo_protocol::store::Record;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+
+/// A journal stores [`Input::Stop`] as this input, which no real clock produces.
+pub(super) const STORED_STOP: Input = Input::Clock { latest: ClientId(u64::MAX) };
 
 /// The first bytes of a journal file. They include the format's version number.
 pub const MAGIC: &[u8] = b"dynamo journal 1\n";

@@ -6,7 +6,6 @@
 //! gossip that is in no journal. A step that receives such gossip is ordered only by its timestamp.
 
 use crate::journal::format::encode;
-use crate::journal::internal::Unrecorded;
 use crate::journal::known::{LEAST, RecordCache};
 use crate::journal::replay::Step;
 use crate::journal::run::Event;
@@ -146,6 +145,24 @@ fn hash(from: NodeId, to: NodeId, view: &View, message: &Message) -> u64 {
     let mut bytes = Vec::new();
     encode(&(from, to, view, message), &mut bytes);
     xxh3_64(&bytes)
+}
+
+/// Describes a message that a node has received, but for which the join found no sending step
+/// in the sender's journal.
+#[derive(Clone, Copy)]
+pub struct Unrecorded {
+    /// The node that sent it.
+    pub sender: NodeId,
+    /// Whether that node's journal has no further step.
+    pub has_ended: bool,
+}
+
+impl<R> Joined<R> {
+    /// Returns `Some` if the latest event received a message whose sending step was
+    /// not found.
+    pub fn unrecorded(&self) -> Option<Unrecorded> {
+        self.unrecorded
+    }
 }
 
 #[cfg(test)]

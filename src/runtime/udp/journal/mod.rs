@@ -18,39 +18,16 @@
 #![warn(missing_docs)]
 
 mod answers;
-#[doc(hidden)]
 pub mod files;
 pub mod format;
 pub mod join;
 mod known;
-#[doc(hidden)]
 pub mod observer;
-#[doc(hidden)]
 pub mod recorder;
 pub mod replay;
 pub mod run;
 pub mod segment;
-#[doc(hidden)]
 pub mod words;
 
 pub use answers::Content;
-
-/// Items for the other crates of this project. They are not an API, and may change in any version.
-#[doc(hidden)]
-pub mod internal {
-    /// Describes a message that a node has received, but for which the join found no sending step
-    /// in the sender's journal.
-    #[derive(Clone, Copy)]
-    pub struct Unrecorded {
-        /// The node that sent it.
-        pub sender: dynamo_protocol::ids::NodeId,
-        /// Whether that node's journal has no further step.
-        pub has_ended: bool,
-    }
-
-    /// Returns `Some` if the latest event from `joined` received a message whose sending step was
-    /// not found.
-    pub fn unrecorded<R>(joined: &crate::journal::join::Joined<R>) -> Option<Unrecorded> {
-        joined.unrecorded
-    }
-}
+pub use join::Unrecorded;

@@ -76,7 +76,6 @@ impl<R: Read, I: Iterator<Item = (String, io::Result<R>)>> Run<I, R> {
     }
 
     /// The next event. `observer` sees each step that matches the journal.
-    #[doc(hidden)]
     pub fn next_observed(&mut self, observer: &mut dyn Observer) -> Option<Event> {
         while !self.is_over {
             let (Some((name, segment)), Some(replay)) = (&mut self.present, &mut self.replay)

@@ -2,7 +2,6 @@
 
 use crate::journal::answers::Content;
 use dynamo_protocol::door::{Effect, Input, Start};
-use dynamo_protocol::internal::STOP;
 use dynamo_protocol::store::{Record, RecordKey};
 
 pub fn of_input(input: &Input) -> String {
@@ -19,7 +18,7 @@ pub fn of_input(input: &Input) -> String {
         }
         Input::Peer { from, message, .. } => format!("{from} sends: {message}"),
         Input::Timer(timer) => format!("its timer fires: {timer}"),
-        Input::Clock { .. } if *input == STOP => "it stops, with all its writes on disk".into(),
+        Input::Stop => "it stops, with all its writes on disk".into(),
         Input::Clock { .. } => {
             "its clock shows that it has forgotten sessions of the future".into()
         }

@@ -53,15 +53,15 @@ pub(super) fn update(folder: &Path, living: Option<Plan>, plan: &Plan) -> Result
 /// which means that the user has edited it.
 #[inline]
 pub(super) fn has_other_settings(file: &Path, config: &NodeConfig) -> bool {
-    let text = dynamo_text_files::internal::read_lines(file, dynamo_text_files::MAX_BYTES)
-        .unwrap_or_default();
+    let text =
+        dynamo_text_files::read_lines(file, dynamo_text_files::MAX_BYTES).unwrap_or_default();
     dynamo_server::file::parse::<NodeConfig>(file, &text, |_| Ok(()))
         .is_ok_and(|it| it.cluster != config.cluster)
 }
 
 #[inline]
 fn edited(file: &Path, before: &NodeConfig, after: &NodeConfig) -> Result<String> {
-    let text = dynamo_text_files::internal::read_lines(file, dynamo_text_files::MAX_BYTES)?;
+    let text = dynamo_text_files::read_lines(file, dynamo_text_files::MAX_BYTES)?;
     let (before, after) = (Table::try_from(before)?, Table::try_from(after)?);
     if before == after {
         return Ok(text);

@@ -180,10 +180,22 @@ impl LocalCluster {
         LocalCluster::start_with(binary, plan, folder, &[], events)
     }
 
+    /// Like [`LocalCluster::start`], for a `folder` that was restored from a backup. Starts the
+    /// nodes with `--restored`.
+    #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
+    pub fn start_restored(
+        binary: &Path,
+        plan: &Plan,
+        folder: &Path,
+        events: &Sender<Event>,
+    ) -> Result<LocalCluster> {
+        LocalCluster::start_with(binary, plan, folder, &["--restored"], events)
+    }
+
     /// Like `start`, but passes the extra command-line `flags` to each node, except to the new
     /// nodes that are started with `--bootstrap`.
     #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
-    pub(crate) fn start_with(
+    fn start_with(
         binary: &Path,
         plan: &Plan,
         folder: &Path,
@@ -223,7 +235,7 @@ impl LocalCluster {
 
     /// Returns the index and the process id of each node that was started and has not been told to
     /// stop.
-    pub(crate) fn processes(&self) -> impl Iterator<Item = (usize, u32)> {
+    pub fn processes(&self) -> impl Iterator<Item = (usize, u32)> {
         self.processes
             .iter()
             .copied()

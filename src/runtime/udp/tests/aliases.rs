@@ -26,10 +26,6 @@ const ID: NodeId = NodeId(0);
 const CLOCK_MS: u64 = 1 << 40;
 const NOW: Now = Now { at: Duration::ZERO, clock_us: 1000 * CLOCK_MS };
 
-/// The nonce for a ping as release 0.1.6 sends it. That release uses an arbitrary random number,
-/// whereas newer clients encode in the nonce whether they want the id or the alias.
-const RELEASED_NONCE: u64 = 7;
-
 /// Starts the only node of a cluster on an empty disk.
 fn started(start: Start) -> Server<Disk> {
     let plan = Plan { nodes: 1, cluster: Settings::new(1, 1, 1), ..Plan::default() };
@@ -112,24 +108,4 @@ fn a_new_disk_answers_a_put_for_the_lost_one_with_maybe_applied() {
     assert_eq!(client.put(&mut new, alias), Answer::TimedOut);
     assert_eq!(new.counters().get("puts-for-other-nodes"), 1);
     assert_eq!(client.ping(&mut new, PingFor::Id.nonce(1)), ID);
-}
-
-/// A client of release 0.1.6 repeats a put only if the id in the node's pong equals the id that the
-/// put was addressed to. A node that has lost its disk answers with its alias to prevent that.
-#[test]
-fn a_released_client_takes_a_new_disk_for_another_node() {
-    let (mut client, mut old, mut new) = (Sender::new(), first_start(), after_lost_disk());
-    assert!(matches!(client.put(&mut old, ID), Answer::Stored { .. }));
-    assert_eq!(client.ping(&mut old, RELEASED_NONCE), ID, "this node has lost nothing");
-    let alias = client.ping(&mut new, RELEASED_NONCE);
-    assert_ne!(alias, ID);
-    assert_ne!(client.put(&mut new, alias), Answer::TimedOut, "its next put reaches the core");
-}
-
-#[test]
-fn a_released_client_may_repeat_a_put_that_it_begins_after_the_loss() {
-    let (mut client, mut new) = (Sender::new(), after_lost_disk());
-    assert_eq!(client.ping(&mut new, RELEASED_NONCE), ID);
-    client.put(&mut new, ID);
-    assert_eq!(client.ping(&mut new, RELEASED_NONCE), ID);
 }

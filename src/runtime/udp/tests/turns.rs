@@ -29,7 +29,7 @@ fn end_turn(server: &mut Server<Disk>) -> (usize, Vec<Frame>) {
     let records = server.node_mut().store_mut().commit().unwrap();
     server.release(Duration::ZERO);
     let sent = std::iter::from_fn(|| server.next_datagram());
-    (records, sent.flat_map(|it| dynamo_server::internal::frames(&it.bytes).unwrap()).collect())
+    (records, sent.flat_map(|it| codec::frames_of(&it.bytes).unwrap()).collect())
 }
 
 /// Starts node n0 of a new three-node cluster, and returns its server.
@@ -200,7 +200,7 @@ fn a_repeated_question_for_a_page_waits_once() {
     for ms in 100..120 {
         server.begin(at(ms));
         for _ in 0..if ms == 101 { 5 } else { 0 } {
-            let refill = RefillId { life: Incarnation(2), losses: 0 };
+            let refill = RefillId { life: Incarnation(2), only_gained: false, losses: 0 };
             hear(server, view, SameLayout::RefillAsk { refill, after: Some("z".into()) });
         }
         server.tick(true);

@@ -5,14 +5,14 @@
 //! user has never read. To detect this, a saved context also records the random id that each node's
 //! store got when it was created.
 
-use dynamo_udp::client::internal::Identity;
+use dynamo_udp::client::book::Identity;
 use std::collections::BTreeMap;
 
 #[derive(Debug, Default)]
 pub(crate) struct Origin {
     /// The hash of the cluster's initial configuration; `None` if no node has reported it.
     pub(super) cluster: Option<String>,
-    /// The id of each node's store, by node name. Nodes of earlier versions do not report one.
+    /// The id of each node's store, by node name.
     pub(super) stores: BTreeMap<String, u64>,
 }
 

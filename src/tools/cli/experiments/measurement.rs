@@ -7,7 +7,7 @@ use crate::report::numbers::{interval, ms, share};
 use anyhow::{Context as _, Result, bail, ensure};
 use dynamo_latency::Latency;
 use dynamo_simulator::pbs::{self, Histogram, Legs, Quorum, Study, wilson};
-use dynamo_simulator::{Contact, Event, Outcome, Probe, Seeds, Setup, Shard, sweep};
+use dynamo_simulator::{Contact, Event, Outcome, Probe, Refine, Seeds, Shard, Simulation};
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 
@@ -73,8 +73,8 @@ pub(super) struct Measurement<'a> {
     questions: Vec<&'static str>,
     rows: Vec<Vec<&'static str>>,
     pub(super) cells: Vec<Vec<Cell>>,
-    simulated: Vec<(Setup, Outcome)>,
-    raced: Vec<(Setup, pbs::Outcome)>,
+    simulated: Vec<(Simulation, Outcome)>,
+    raced: Vec<(Simulation, pbs::Outcome)>,
 }
 
 impl<'a> Measurement<'a> {
@@ -141,7 +141,7 @@ impl<'a> Measurement<'a> {
     /// Runs `setup` and returns the statistic named `what`. `of` is the statistic's argument: the
     /// name of a latency (such as `get`), a number of copies, or an index into `probes_ms` (the
     /// delays between a put and its get).
-    fn number(&mut self, setup: &Setup, what: &str, of: &str) -> Result<f64> {
+    fn number(&mut self, setup: &Simulation, what: &str, of: &str) -> Result<f64> {
         let place = of.parse().unwrap_or(0);
         let requests = setup.load.requests.unwrap_or(0) / u64::from(setup.load.clients);
         Ok(match what {
@@ -180,7 +180,7 @@ impl<'a> Measurement<'a> {
         })
     }
 
-    fn latency(&mut self, setup: &Setup, of: &str) -> Result<&Histogram> {
+    fn latency(&mut self, setup: &Simulation, of: &str) -> Result<&Histogram> {
         Ok(match of {
             "get" => &self.simulate(setup)?.get_ms,
             "put" => &self.simulate(setup)?.put_ms,
@@ -193,7 +193,7 @@ impl<'a> Measurement<'a> {
 
     /// Builds the simulator setup for one table cell. It starts with the figure's own settings. It
     /// then applies the settings of the cell's row (`texts`) and of its column.
-    fn setup(&self, texts: &[&str], column: usize) -> Result<Setup> {
+    fn setup(&self, texts: &[&str], column: usize) -> Result<Simulation> {
         let means = &BOOK.means;
         let mut setup = toml::Table::new();
         let mut change = |changes: &toml::Table| {
@@ -221,7 +221,7 @@ impl<'a> Measurement<'a> {
         let number =
             |value: Option<toml::Value>| value.and_then(|value| value.as_integer()).unwrap_or(0);
         let (failing, down) = (number(setup.remove("failing")), number(setup.remove("down")));
-        let mut setup: Setup = setup.try_into().with_context(|| self.figure.name.clone())?;
+        let mut setup: Simulation = setup.try_into().with_context(|| self.figure.name.clone())?;
         setup.title.clone_from(&self.figure.title);
         setup.faults.events = failures(&setup, failing as u32, down as u32);
         setup.load.requests = setup.load.requests.map(|each| each * u64::from(setup.load.clients));
@@ -233,7 +233,7 @@ impl<'a> Measurement<'a> {
 
     /// Simulates `setup` with the figure's number of seeds, starting at seed 0. The result is
     /// cached.
-    fn simulate(&mut self, setup: &Setup) -> Result<&Outcome> {
+    fn simulate(&mut self, setup: &Simulation) -> Result<&Outcome> {
         let known = self.simulated.iter().position(|(known, _)| known == setup);
         let Lab { threads, goes_on, .. } = *self.lab;
         if known.is_none() {
@@ -251,8 +251,8 @@ impl<'a> Measurement<'a> {
                 sample.load.requests = setup.load.requests.map(shorter);
                 sample.load.duration_ms = shorter(setup.load.duration_ms);
             }
-            let (outcome, is_complete) =
-                sweep(&sample, seeds, threads, &|_| goes_on(&setup.title))?;
+            let (outcome, _, is_complete) =
+                sample.sweep(seeds, Refine::Off, threads, &|_| goes_on(&setup.title))?;
             ensure!(is_complete, "interrupted");
             let mut violated =
                 outcome.violations.keys().filter(|property| setup.must_hold(**property));
@@ -266,13 +266,13 @@ impl<'a> Measurement<'a> {
 
     /// Simulates `setup`, and returns the results of one staleness probe: the gets that start a
     /// fixed delay after a put. `index` is the index of that delay in `setup.load.probes_ms`.
-    fn probe(&mut self, setup: &Setup, index: usize) -> Result<Probe> {
+    fn probe(&mut self, setup: &Simulation, index: usize) -> Result<Probe> {
         let probe = self.simulate(setup)?.probes.get(index).copied();
         probe.with_context(|| format!("{}: too few samples to try every delay", self.figure.name))
     }
 
     /// Estimates staleness with the PBS model, using the message delays and the quorum of `setup`.
-    fn race(&mut self, setup: &Setup) -> Result<&pbs::Outcome> {
+    fn race(&mut self, setup: &Simulation) -> Result<&pbs::Outcome> {
         let known = self.raced.iter().position(|(known, _)| known == setup);
         if known.is_none() {
             let legs = match &setup.network.latency {
@@ -357,7 +357,7 @@ impl<'a> Measurement<'a> {
 
 /// Builds the schedule of faults. Each second, `failing` nodes are cut off, one after another. In
 /// addition, `down` nodes are crashed for the whole run.
-fn failures(setup: &Setup, failing: u32, down: u32) -> Vec<Event> {
+fn failures(setup: &Simulation, failing: u32, down: u32) -> Vec<Event> {
     /// An upper bound on the duration of any simulated run, in seconds.
     const LONGEST_S: u32 = 120;
     let period = 1000.0 / f64::from(failing);

@@ -11,8 +11,8 @@ pub(crate) use line::Bytes;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use dynamo_protocol::versions::Versioning;
+use dynamo_transport::inquiry::Horizons;
 use dynamo_transport::scan::{MAX_BYTES, MAX_OBJECTS};
-use dynamo_udp::client::internal::{Horizons, called_by, scan_within};
 use dynamo_udp::client::{Bulk, Key, Span};
 use line::{Entry, Head, Line};
 use reader::Text;
@@ -32,7 +32,7 @@ pub(crate) struct Export {
 /// `NAME@ADDRESS,ADDRESS,...`. The name alone is not enough, because a cluster that was restored
 /// from a backup has the same name as the original. Only its addresses differ.
 fn source(cluster: &Bulk) -> String {
-    let addresses = Vec::from_iter(called_by(cluster).iter().map(ToString::to_string));
+    let addresses = Vec::from_iter(cluster.called_by().iter().map(ToString::to_string));
     format!("{}@{}", cluster.name_of_cluster(), addresses.join(","))
 }
 
@@ -101,7 +101,7 @@ impl Export {
     /// complete.
     pub(crate) fn step(&mut self, cluster: &mut Bulk) -> Result<Option<String>> {
         let Some(span) = &mut self.span else { return Ok(None) };
-        let copies = scan_within(cluster, span, &mut self.horizons)?;
+        let copies = cluster.scan_within(span, &mut self.horizons)?;
         let mut lines = Vec::from_iter(self.head.take().map(Line::Head));
         for (key, object) in copies.objects {
             lines.push(Line::Entry(Entry::of(key, object)?));

@@ -6,7 +6,8 @@ use super::{fail, is_closed_output, say, tell};
 use crate::export::{Bytes, Export};
 use crate::{heed_interruptions, is_interrupted};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
-use dynamo_udp::client::internal::{Horizons, Host, scan_within};
+use dynamo_transport::inquiry::Horizons;
+use dynamo_udp::client::names::Host;
 use dynamo_udp::client::{Bulk, Key, Span};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::json;
@@ -77,7 +78,7 @@ pub(crate) fn keys(args: KeysArgs) -> Result<ExitCode> {
         let (mut next, mut horizons) = (Some(Key::default()), Horizons::default());
         while let Some(from) = next {
             let span = Span { from, values: false, ..Span::of(args.prefix.as_str().into()) };
-            let copies = scan_within(&mut cluster, &span, &mut horizons)?;
+            let copies = cluster.scan_within(&span, &mut horizons)?;
             let found =
                 copies.objects.iter().filter(|(_, it)| it.siblings().any(|it| it.value.is_some()));
             let lines = found.map(|(key, _)| match args.json {

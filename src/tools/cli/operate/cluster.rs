@@ -7,7 +7,6 @@ use dynamo_client::wire::caller::{Caller, PING_TIMEOUT};
 use dynamo_protocol::ring::Replication;
 use dynamo_protocol::settings::Settings;
 use dynamo_transport::status::Digests;
-use dynamo_udp::internal::start_restored;
 use dynamo_udp::local::{Event, LocalCluster, Plan, Roll, START_TIMEOUT};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -77,7 +76,7 @@ pub(crate) fn run(args: ClusterArgs) -> Result<ExitCode> {
     let on_stop = move || drop(stop.send(Event::Stop));
     crate::signals::on_stop(on_stop)?;
     let binary = std::env::current_exe().context("cannot find my own binary")?;
-    let start = if args.restored { start_restored } else { LocalCluster::start };
+    let start = if args.restored { LocalCluster::start_restored } else { LocalCluster::start };
     let mut cluster = start(&binary, &plan, folder, &events)?;
     if let Some(ended) = await_start(&mut cluster, &inbox)? {
         await_end(&mut cluster, &inbox);
@@ -227,10 +226,8 @@ fn welcome(cluster: &mut LocalCluster, plan: &Plan, folder: &Path, temporary: bo
         commas = addresses.join(","),
         folder = folder.display(),
         first = addresses[0],
-        processes = Vec::from_iter(
-            dynamo_udp::internal::processes(cluster).map(|(node, id)| format!("n{node} {id}"))
-        )
-        .join(", "),
+        processes = Vec::from_iter(cluster.processes().map(|(node, id)| format!("n{node} {id}")))
+            .join(", "),
         process = std::process::id(),
     );
     // Ignore a write error: the cluster must keep running if standard output is closed.

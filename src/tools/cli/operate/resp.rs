@@ -4,7 +4,7 @@ use super::connect::{Contact, NOBODY, milliseconds};
 use super::{allow_many_clients, fail, tell};
 use anyhow::{Context as _, Result, ensure};
 use dynamo_redis_gateway::Settings;
-use dynamo_udp::client::internal::Host;
+use dynamo_udp::client::names::Host;
 use std::net::TcpListener;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -72,7 +72,7 @@ pub(crate) fn run(args: RespArgs) -> Result<ExitCode> {
     let nodes = vec![NOBODY];
     let settings = Settings { nodes, secrets, timeout, patience, max_connections, password, tls };
     let gateway =
-        dynamo_redis_gateway::internal::gateway(settings, &hosts, wanted.name(), |line| {
+        dynamo_redis_gateway::Gateway::with_hosts(settings, &hosts, wanted.name(), |line| {
             tell(line)
         })?;
     let gateway = if args.server_driven { gateway.server_driven() } else { gateway };

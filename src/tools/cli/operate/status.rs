@@ -10,12 +10,13 @@ use dynamo_protocol::membership::Membership;
 use dynamo_protocol::merkle::Hash;
 use dynamo_protocol::ring::RangeId;
 use dynamo_server::admin::survey::{Round, Survey, state, suspects};
-use dynamo_server::internal::{addresses, compare_keys};
 use dynamo_transport::cluster::Cluster;
 use dynamo_transport::counters::Counters;
 use dynamo_transport::status::{Digests, Members, Status};
 use dynamo_udp::client::Bulk;
-use dynamo_udp::client::internal::{self, Answers, Host, Names, STRAGGLERS, ask_until, unwanted};
+use dynamo_udp::client::book::{Answers, STRAGGLERS, ask_until, unwanted};
+use dynamo_udp::client::names::{Host, Names};
+use dynamo_udp::client::pool;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -163,7 +164,7 @@ impl StatusArgs {
     fn without_others(&self, round: Round) -> Round {
         let answers = round.iter().filter_map(|(node, status)| Some((*node, status.as_ref()?)));
         let ours = answers.filter(|(_, status)| self.accepts(status));
-        let members = ours.flat_map(|(node, status)| addresses(status, node));
+        let members = ours.flat_map(|(node, status)| status.addresses(node));
         let members = Vec::from_iter(members.map(|(_, at)| at));
         let keep = |(node, status): (SocketAddr, Option<Status>)| match status {
             Some(other) if !self.accepts(&other) => members.contains(&node).then_some((node, None)),
@@ -224,7 +225,7 @@ fn survey(args: &StatusArgs, names: &Names) -> Result<(Survey, Vec<Host>)> {
 
 /// Compares the replicas key by key in the ranges whose hashes differ, and records the result in
 /// `survey`. Stops at the time `until`. Returns the connection, for reuse as `bulk` in the next
-/// call. Returns `None` if a member does not answer or runs an older release.
+/// call. Returns `None` if a member does not answer.
 fn compare(
     args: &StatusArgs,
     survey: &mut Survey,
@@ -232,8 +233,8 @@ fn compare(
     until: Instant,
 ) -> Option<Bulk> {
     let mut bulk = bulk.or_else(|| connect(args, survey))?;
-    let mut ask = |requests| internal::ask_pages(&mut bulk, requests);
-    while compare_keys(survey, args.deep, &mut ask)? && Instant::now() < until {}
+    let mut ask = |requests| bulk.ask_pages(requests).unwrap_or_default();
+    while survey.compare_keys(args.deep, &mut ask)? && Instant::now() < until {}
     Some(bulk)
 }
 
@@ -241,7 +242,7 @@ fn compare(
 fn connect(args: &StatusArgs, survey: &Survey) -> Option<Bulk> {
     let cluster = survey.nodes.iter().find_map(|(_, status)| Cluster::of(status.as_ref()?))?;
     let nodes = Vec::from_iter(survey.nodes.iter().map(|(node, _)| *node));
-    internal::bulk(Some(cluster.id), &nodes, args.sealing.secrets.as_ref(), args.timeout).ok()
+    Bulk::connect_to(Some(cluster.id), &nodes, args.sealing.secrets.as_ref(), args.timeout).ok()
 }
 
 /// Tells each member that remembers a lost disk that the cluster is whole again. Exports then no
@@ -253,7 +254,7 @@ fn report_whole(args: &StatusArgs, survey: &Survey) {
     if !lost.is_empty()
         && let Some(mut bulk) = connect(args, survey)
     {
-        internal::report_whole(&mut bulk, &lost);
+        _ = bulk.report_whole(&lost);
     }
 }
 
@@ -351,8 +352,7 @@ fn members(args: &StatusArgs, known: &[SocketAddr]) -> Result<Option<Vec<SocketA
             && args.accepts(&status)
             && let Some(its) = &status.members
         {
-            let mut members =
-                Vec::from_iter(addresses(&status, node).into_iter().map(|(_, at)| at));
+            let mut members = Vec::from_iter(status.addresses(node).into_iter().map(|(_, at)| at));
             let others = known[index + 1..].iter().filter(|it| are_named && !members.contains(it));
             for (other, status) in
                 ask(sealing, &Vec::from_iter(others.copied()), Digests::Layout, PING_TIMEOUT)?
@@ -415,7 +415,7 @@ fn name_at(
     }
     for (asked, status) in all {
         let (Ok(asked), Some(status)) = (asked.parse(), status) else { continue };
-        for (member, at) in addresses(status, asked) {
+        for (member, at) in status.addresses(asked) {
             if at.to_string() == address {
                 return Some(status.members.as_ref()?.name_of(member));
             }

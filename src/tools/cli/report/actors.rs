@@ -3,7 +3,7 @@
 
 use super::suite::Checked;
 use super::{Sheet, fill};
-use dynamo_models::check::{Judgement, Report, Status, Verdict};
+use dynamo_models::check::{Finding, Report, Status};
 use dynamo_models::cluster_model::numbers::grouped;
 use dynamo_models::scenario::Property;
 use std::time::Duration;
@@ -43,7 +43,7 @@ fn verdicts(actors: &Report, cluster: &Report) -> String {
     let (open, decided): (Vec<_>, Vec<_>) =
         pairs.partition(|(one, other)| [one.status, other.status].contains(&Status::Inconclusive));
     let different = decided.iter().filter(|(one, other)| one.status != other.status);
-    let different: Vec<&str> = different.map(|(one, _)| one.name).collect();
+    let different: Vec<String> = different.map(|(one, _)| one.name.clone()).collect();
     match (different.is_empty(), open.is_empty()) {
         (false, _) => format!("DIFFER: {}", different.join(", ")),
         (true, false) => "open".into(),
@@ -56,12 +56,10 @@ fn verdicts(actors: &Report, cluster: &Report) -> String {
 /// property `converges` is left out if it has a finite counterexample, because Stateright can find
 /// that.
 fn by_our_engine(actors: &Report) -> impl Iterator<Item = Property> {
-    let ends = |one: &Judgement| {
-        let trace = actors.finding(one.property.name()).and_then(|finding| finding.trace);
-        trace.and_then(|trace| trace.lasso()).is_some_and(|lasso| lasso.cycle == 0)
+    let is_ours = |one: &&Finding| {
+        let lasso = one.trace.as_ref().and_then(|trace| trace.lasso());
+        one.status != Status::Inconclusive && lasso.is_none_or(|lasso| lasso.cycle > 0)
     };
-    let is_ours = move |one: &&Judgement| {
-        one.property.is_about_continuations() && one.verdict != Verdict::Inconclusive && !ends(one)
-    };
-    actors.judgements.iter().filter(is_ours).map(|one| one.property)
+    let decided = actors.properties().iter().filter(is_ours).filter_map(Finding::property);
+    decided.filter(|property| property.is_about_continuations())
 }

@@ -1,6 +1,5 @@
 //! Results of the checker as tables, and the pages of `dynamo report`.
 
-#[doc(hidden)]
 pub mod actors;
 pub mod coverage;
 pub mod kept;

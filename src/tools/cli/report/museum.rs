@@ -56,7 +56,7 @@ impl Record {
             counterexample: shown.counterexample.as_ref().map(TraceFile::of),
             case: None,
             broken_states: shown.broken.unique(),
-            safe: shown.safe.judgements[0].verdict.name().into(),
+            safe: shown.safe.properties()[0].word().into(),
             safe_states: shown.safe.unique(),
             outcome: named(shown.outcome(exhibit)),
             seconds: (shown.broken.elapsed() + shown.safe.elapsed()).as_secs_f64(),

@@ -1,6 +1,5 @@
 //! Named scenarios, and their verdicts as table cells.
 
-use dynamo_models::check::internal::{conclusion_on, conclusions};
 use dynamo_models::check::{Outcome, Report, Status};
 use dynamo_models::scenario::{Mechanism, Property, Scenario};
 use std::path::PathBuf;
@@ -48,7 +47,7 @@ pub(super) fn reservations(reports: &[Checked]) -> impl Iterator<Item = String> 
         let unreached = names(report.unreached());
         let empty = (!unreached.is_empty())
             .then(|| format!("{name}: NOT REACHED: {unreached}; what holds may be empty"));
-        let reserved = conclusions(report).into_iter().filter(|it| it.reservation().is_some());
+        let reserved = report.conclusions().into_iter().filter(|it| it.reservation().is_some());
         limited.into_iter().chain(empty).chain(reserved.map(move |it| format!("{name}: {it}")))
     })
 }
@@ -65,10 +64,8 @@ pub fn names(mechanisms: impl Iterator<Item = Mechanism>) -> String {
 /// was bounded to two delays. `holds*` has a reservation: for example, it holds only vacuously, or
 /// is refuted when other nodes own the key. `holds~` was not checked for every choice of owners.
 pub fn cell(report: &Report, property: Property) -> String {
-    let Some(judgement) = report.judgements.iter().find(|j| j.property == property) else {
-        return "-".into();
-    };
-    let one = conclusion_on(report, judgement);
+    let Some(finding) = report.property(property) else { return "-".into() };
+    let one = report.conclusion(finding);
     let surprise = if one.outcome == Outcome::Different { "!" } else { "" };
     if let Some(run) = &one.run {
         return format!("{}{surprise}", run.steps.len() - run.model.setup().len());

@@ -1,9 +1,8 @@
 //! Counts verdicts.
 
 use super::suite::Checked;
-use dynamo_models::check::{Judgement, NEVER_COVERED, Outcome, Verdict};
+use dynamo_models::check::{Finding, NEVER_COVERED, Outcome, Status};
 use dynamo_models::cluster_model::numbers::grouped;
-use dynamo_models::scenario::Expectation;
 use std::time::Duration;
 
 /// The number of verdicts of each kind.
@@ -25,20 +24,23 @@ pub struct Tally {
 impl Tally {
     /// Counts the verdicts of some scenarios.
     pub fn of(reports: &[Checked]) -> Tally {
-        let judgements = reports.iter().flat_map(|(_, report)| &report.judgements);
-        judgements.fold(Tally::default(), Tally::with)
+        let findings = reports.iter().flat_map(|(_, report)| report.properties());
+        findings.fold(Tally::default(), Tally::with)
     }
 
     #[must_use]
-    pub fn with(mut self, judgement: &Judgement) -> Tally {
-        let count = match (judgement.outcome(), &judgement.verdict, judgement.expected) {
-            (Outcome::Different, ..) => &mut self.different,
-            (Outcome::Inconclusive, ..) | (_, Verdict::Inconclusive, _) => &mut self.inconclusive,
-            (Outcome::AsExpected, Verdict::Holds, _) => &mut self.holding,
-            (Outcome::AsExpected, Verdict::Refuted(_), Some(Expectation::Refuted)) => {
-                &mut self.on_purpose
-            }
-            (Outcome::AsExpected, Verdict::Refuted(_), _) => &mut self.refuted,
+    pub fn with(self, finding: &Finding) -> Tally {
+        self.counting(finding.status, finding.expected())
+    }
+
+    #[must_use]
+    pub fn counting(mut self, verdict: Status, expected: Option<Status>) -> Tally {
+        let count = match verdict.compared_with(expected) {
+            Outcome::Different => &mut self.different,
+            Outcome::Inconclusive => &mut self.inconclusive,
+            Outcome::AsExpected if verdict == Status::Holds => &mut self.holding,
+            Outcome::AsExpected if expected.is_some() => &mut self.on_purpose,
+            Outcome::AsExpected => &mut self.refuted,
         };
         *count += 1;
         self

@@ -3,22 +3,23 @@
 use super::suite::{Checked, reservations};
 use super::tally::{Tally, effort};
 use super::{Sheet, fill};
-use dynamo_models::check::{Judgement, Outcome, Verdict};
+use dynamo_models::check::{Finding, Outcome, Status};
+use dynamo_models::cluster_model::numbers::counted;
 use dynamo_models::scenario::Property;
 use std::path::Path;
 
 fn sheet(reports: &[Checked]) -> Sheet {
     let row = |(named, report): &Checked| {
-        let cell = |is_in: fn(&Verdict) -> bool| {
-            let mine = report.judgements.iter().filter(|one| is_in(&one.verdict));
+        let cell = |is_in: fn(&Status) -> bool| {
+            let mine = report.properties().iter().filter(|one| is_in(&one.status));
             mine.map(entry).collect::<Vec<_>>().join(", ")
         };
         vec![
             named.name.clone(),
             named.scenario.title.clone(),
-            cell(|verdict| matches!(verdict, Verdict::Holds)),
-            cell(|verdict| matches!(verdict, Verdict::Refuted(_))),
-            cell(|verdict| matches!(verdict, Verdict::Inconclusive)),
+            cell(|verdict| matches!(verdict, Status::Holds)),
+            cell(|verdict| matches!(verdict, Status::Refuted)),
+            cell(|verdict| matches!(verdict, Status::Inconclusive)),
             report.unique().to_string(),
             report.bounds(),
         ]
@@ -28,14 +29,13 @@ fn sheet(reports: &[Checked]) -> Sheet {
 }
 
 /// Formats a property's verdict for a table cell, as in `monotonic-reads (10 actions)`.
-fn entry(judgement: &Judgement) -> String {
-    let surprise = if judgement.outcome() == Outcome::Different { "UNEXPECTED: " } else { "" };
-    let name = judgement.property.name();
-    match &judgement.verdict {
-        Verdict::Holds => format!("{surprise}{name}"),
-        Verdict::Refuted(steps) if steps.len() == 1 => format!("{surprise}{name} (1 action)"),
-        Verdict::Refuted(steps) => format!("{surprise}{name} ({} actions)", steps.len()),
-        Verdict::Inconclusive => format!("? {name}"),
+fn entry(finding: &Finding) -> String {
+    let surprise = if finding.outcome() == Outcome::Different { "UNEXPECTED: " } else { "" };
+    let name = &finding.name;
+    match finding.actions() {
+        Some(actions) => format!("{surprise}{name} ({})", counted(actions.len(), "action")),
+        None if finding.status == Status::Holds => format!("{surprise}{name}"),
+        None => format!("? {name}"),
     }
 }
 

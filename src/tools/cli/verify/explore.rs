@@ -8,7 +8,6 @@ use super::{heed_interruptions, is_interrupted, museum, say, scenarios, trace};
 use anyhow::{Context, bail};
 use dynamo_models::analyses::museum::CATALOGUE;
 use dynamo_models::check::Report;
-use dynamo_models::check::internal::with_examples;
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::Scenario;
 use dynamo_models::stateright::{ActorCluster, Encodes, Explorer, ExplorerError, listen};
@@ -127,7 +126,7 @@ impl ExploreArgs {
         let meters = Meters::new(1);
         let meter = meters.start("checking");
         let time = if self.effort.quick { self.timeout } else { self.timeout.or(Some(TIMEOUT)) };
-        let check = with_examples(self.search.check(scenario, &self.effort.limits(time).into()));
+        let check = self.search.check(scenario).limits(self.effort.limits(time)).with_examples();
         let check = if self.effort.quick { check.quick() } else { check };
         let report = check.progress(|it| meter.show(it)).run()?;
         Ok(Results { report, saved, unfolds: self.unfold })

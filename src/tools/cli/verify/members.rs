@@ -2,7 +2,7 @@
 
 use super::check::commands::quoted;
 use anyhow::ensure;
-use dynamo_models::scenario::internal::check_zone;
+use dynamo_models::scenario::check_zone;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::ring::Member;
 use dynamo_udp::config::NodeConfig;

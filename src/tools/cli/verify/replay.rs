@@ -4,7 +4,6 @@ use super::check::commands::quoted;
 use super::{heed_interruptions, is_interrupted, judged, say, scenarios, tell};
 use crate::table;
 use anyhow::{Context as _, bail};
-use dynamo_models::cluster_model::internal::shown_step;
 use dynamo_models::cluster_model::{Action, ClusterModel};
 use dynamo_models::scenario::{Batches, Scenario};
 use dynamo_models::trace::json::FORMAT;
@@ -317,7 +316,7 @@ impl Replayed {
 
 /// Prints a step that matched the model, and waits for Enter in interactive use.
 fn show(trace: &Trace, venue: Venue, step: usize) {
-    let taken = shown_step(trace, &trace.steps[step - 1]);
+    let taken = trace.shown_step(&trace.steps[step - 1]);
     tell(format_args!("{step}  {}", taken.text));
     taken.events.iter().for_each(|event| tell(format_args!("       {event}")));
     tell(format_args!("       {}: all {} nodes are as in the model", venue.name(), trace.nodes()));

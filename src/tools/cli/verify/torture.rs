@@ -11,7 +11,7 @@ use crate::table;
 use anyhow::{Context, Result};
 use dynamo_models::analyses::incident::Incident;
 use dynamo_models::scenario::{Fault, Op, Property};
-use dynamo_testbed::internal::incident;
+use dynamo_testbed::incident;
 use dynamo_testbed::torture::plan::{Kind, Options};
 use dynamo_testbed::torture::{self, DiskReport, JOURNALS, Report, torture_disks};
 use dynamo_udp::client::Recorder;

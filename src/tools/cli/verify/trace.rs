@@ -11,9 +11,9 @@ use super::{INCONCLUSIVE, heed_interruptions, is_interrupted, say, write};
 use anyhow::{Context as _, ensure};
 use clap::{Args, ValueEnum};
 use dynamo_models::check::Status;
-use dynamo_models::check::internal::{Finder, caveats};
+use dynamo_models::check::{Finder, caveats};
 use dynamo_models::cluster_model::ModelError;
-use dynamo_models::scenario::internal::remarks;
+use dynamo_models::scenario::remarks;
 use dynamo_models::scenario::{ClientOutcome, Fault, Mechanism, Property, Scenario};
 use dynamo_models::search::Progress;
 use dynamo_models::trace::{self, Found, Mismatch, TraceFile, replay_on_core};
@@ -240,7 +240,7 @@ impl TraceArgs {
         } else if self.property.is_some() {
             finder.counterexample(&scenario, self.property)
         } else {
-            let has_example = scenario.outcomes().is_empty() && !scenario.reaches.is_empty();
+            let has_example = scenario.outcomes.is_empty() && !scenario.reaches.is_empty();
             match finder.any(&scenario) {
                 Ok(Found::Holds) if has_example => run_that_succeeds(finder, &scenario),
                 found => found,

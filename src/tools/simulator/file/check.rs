@@ -1,9 +1,9 @@
-//! Validates a simulation's setup file, and converts it to a configuration of the protocol core.
+//! Reads and validates a simulation's setup file, and converts it to a configuration of the protocol core.
 
-use crate::file::judgement::{Judgement, judgement};
-use crate::file::setup::{Choice, Event, Mix, Property, Setup};
+use crate::file::demands::{Demand, demand_on};
+use crate::file::setup::{Choice, Contact, Event, Mix, Property, Simulation};
 use crate::file::setup::{MAX_CLIENTS, MAX_KEYS, MAX_MS, MAX_NODES, MAX_SKEW_MS};
-use anyhow::{Result, bail, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::limits::MAX_VALUE_BYTES;
@@ -11,14 +11,32 @@ use dynamo_protocol::ring::Member;
 use dynamo_protocol::versions::Versioning;
 use dynamo_server::cluster::ClusterTable;
 use std::fmt::Display;
+use std::path::Path;
 
-impl Setup {
+impl Simulation {
     /// Returns the default setup of a simulation. It has five nodes with N=3 and R=W=2, and all
     /// faults that such a cluster must survive.
     #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
-    pub fn usual() -> Setup {
+    pub fn usual() -> Simulation {
         let text = include_str!("faults.toml");
         toml::from_str(text).expect("a test reads it")
+    }
+
+    /// Reads and checks a setup file.
+    #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
+    pub fn read(path: &Path) -> Result<Simulation> {
+        let text = dynamo_latency::read(path)?;
+        let fits = |simulation: &Simulation| simulation.cluster.check(&simulation.members());
+        let mut simulation = dynamo_server::file::parse(path, &text, fits)?;
+        simulation.folder = path.parent().unwrap_or(Path::new("")).into();
+        simulation.check().with_context(|| path.display().to_string())?;
+        Ok(simulation)
+    }
+
+    /// Formats this simulation as a setup file.
+    #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
+    pub fn to_toml(&self) -> Result<String> {
+        Ok(toml::to_string(self)?)
     }
 
     /// Validates the setup. The distributions of delays are validated later, when a run begins.
@@ -55,7 +73,7 @@ impl Setup {
         }
         for property in self.holds.iter().chain(&self.may_fail) {
             ensure!(*property != Property::Refines, "a setup cannot name `refines`; use --refine");
-            let is_judged = judgement(*property) != Judgement::Unjudged;
+            let is_judged = demand_on(*property) != Demand::Unjudged;
             ensure!(is_judged, "`{property}` cannot be simulated; ask `dynamo check`");
         }
         match load.choice {
@@ -67,7 +85,30 @@ impl Setup {
             Choice::Zipf(s) => within("the exponent of zipf", s, 0.0, 10.0)?,
         }
         self.check_faults()?;
-        self.config().map(drop)
+        self.config()?;
+        if let Some(steady) = self.steady {
+            steady.check(self)?;
+        }
+        self.check_library()?;
+        self.founding_config().and(self.levels()).map(drop)
+    }
+
+    /// Fails if the setup has the table `[library]` together with a setting that the simulation of
+    /// the client library does not support.
+    pub(crate) fn check_library(&self) -> Result<()> {
+        if self.library.is_none() {
+            return Ok(());
+        }
+        let load = &self.load;
+        ensure!(cfg!(unix), "[library] needs a Unix system; remove the table");
+        ensure!(!self.sealed, "[library] cannot check sealed requests; remove `sealed`");
+        ensure!(self.steady.is_none(), "[library] cannot keep up a load; remove [steady]");
+        ensure!(load.probes_ms.is_empty(), "[library] cannot time a get; remove load.probes-ms");
+        ensure!(
+            load.contact == Contact::Random,
+            "[library] chooses the nodes itself; remove load.contact"
+        );
+        Ok(())
     }
 
     fn check_faults(&self) -> Result<()> {
@@ -107,7 +148,7 @@ impl Setup {
         // no dots (write ids).
         let is_judged =
             property != Property::UniqueDots || self.cluster.versioning == Versioning::Dotted;
-        let is_demanded = judgement(property) == Judgement::Demanded;
+        let is_demanded = demand_on(property) == Demand::MustHold;
         let is_expected = is_demanded && !self.may_fail.contains(&property);
         is_judged && is_expected || self.holds.contains(&property)
     }

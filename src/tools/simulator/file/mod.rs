@@ -4,17 +4,17 @@
 //! | file | purpose |
 //! |---|---|
 //! | `setup.rs` | the cluster, the network, the machines, the load and the faults |
-//! | `check.rs` | validates a setup, and converts it to the core's configuration |
-//! | `simulation.rs` | a whole file: the setup, `[changes]`, `[steady]` and `[library]` |
+//! | `check.rs` | reads and validates a setup, and converts it to the core's configuration |
+//! | `changes.rs` | the table `[changes]`: how an operator changes members and quorums |
 //! | `procedure.rs` | the names of the operator's procedures that can be simulated |
 //! | `steady.rs` | the table `[steady]`: writes that continue after the last fault |
 //! | `unsteady.rs` | the table `[steady.links]`: network conditions that change over time |
-//! | `judgement.rs` | which properties must hold, are only counted, or are not checked |
+//! | `demands.rs` | which properties must hold, are only counted, or are not checked |
 
+pub(crate) mod changes;
 pub(crate) mod check;
-pub(crate) mod judgement;
+pub(crate) mod demands;
 pub(crate) mod procedure;
 pub(crate) mod setup;
-pub(crate) mod simulation;
 pub(crate) mod steady;
 pub(crate) mod unsteady;

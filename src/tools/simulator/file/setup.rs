@@ -1,6 +1,8 @@
 //! The file format of `dynamo simulate`: cluster, network, machines, clients and faults. All times
 //! are in milliseconds. `models/simulations/faults.toml` is an example with most of the keys.
 
+use crate::file::changes::Changes;
+use crate::file::steady::Steady;
 use dynamo_latency::Delay;
 pub use dynamo_latency::Latency;
 pub use dynamo_properties::Property;
@@ -25,10 +27,10 @@ pub const MAX_SKEW_MS: u64 = 1_000_000;
 /// The longest simulated time: a week.
 pub const MAX_MS: u64 = 7 * 24 * 3_600_000;
 
-/// A simulation's setup, as read from its TOML file.
+/// What to simulate: the content of a setup file.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
-pub struct Setup {
+pub struct Simulation {
     /// A one-line title for the simulation.
     #[serde(default)]
     pub title: String,
@@ -64,11 +66,27 @@ pub struct Setup {
     /// Properties whose violation does not fail this simulation, although it would by default.
     #[serde(default)]
     pub may_fail: Vec<Property>,
+    /// The changes of members and quorums during the run; `None` if there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub changes: Option<Changes>,
+    /// A write load that continues after the last fault; `None` if the clients stop at that point.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub steady: Option<Steady>,
+    /// If set, the clients send their requests through the real client library. If `None`, the
+    /// simulator's own simple clients send them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub library: Option<Library>,
     /// The folder against which relative paths are resolved. Such paths name files with measured
     /// delays.
     #[serde(skip)]
     pub folder: PathBuf,
 }
+
+/// The table `[library]`, which has no keys. If the table is present, each simulated client runs
+/// the real `Client` of the client library.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Library {}
 
 /// Latency and loss of messages between nodes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

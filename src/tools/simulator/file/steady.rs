@@ -2,7 +2,7 @@
 //! `world/backlog.rs` checks that background work, such as hint handoff, finishes under this load.
 
 use crate::file::check::within;
-use crate::file::setup::Setup;
+use crate::file::setup::Simulation;
 use crate::file::unsteady::LinkBounds;
 use anyhow::{Context as _, Result, ensure};
 use dynamo_protocol::limits::MAX_VALUE_BYTES;
@@ -47,7 +47,7 @@ pub enum WritePattern {
 }
 
 impl Steady {
-    pub(crate) fn check(self, setup: &Setup) -> Result<()> {
+    pub(crate) fn check(self, setup: &Simulation) -> Result<()> {
         let load = &setup.load;
         let rate = load.rate.context("[steady] needs a fixed rate; set load.rate")?;
         let has_other_end = load.requests.is_some() || !load.probes_ms.is_empty();

@@ -5,7 +5,7 @@
 use crate::base::queue::Time;
 use crate::base::random::uniform;
 use crate::file::check::within;
-use crate::file::setup::{MAX_MS, Setup};
+use crate::file::setup::{MAX_MS, Simulation};
 use anyhow::{Result, ensure};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use serde::{Deserialize, Serialize};
@@ -41,7 +41,7 @@ pub(crate) struct LinkConditions {
 }
 
 impl LinkBounds {
-    pub(crate) fn check(self, setup: &Setup) -> Result<()> {
+    pub(crate) fn check(self, setup: &Simulation) -> Result<()> {
         within("steady.links.every-ms", self.every_ms, 1, MAX_MS)?;
         within("steady.links.max-slowdown-percent", self.max_slowdown_percent, 0, 99)?;
         within("steady.links.max-loss-percent", self.max_loss_percent, 0, 100)?;

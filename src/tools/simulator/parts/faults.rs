@@ -2,7 +2,7 @@
 //! that can be printed, or shortened to find a smaller failing run.
 
 use crate::base::random::{exponential, pick, uniform};
-use crate::file::setup::{Crashes, Event, Faults, Setup};
+use crate::file::setup::{Crashes, Event, Faults, Simulation};
 use anyhow::Result;
 use dynamo_latency::Draws;
 use rand_xoshiro::Xoshiro256PlusPlus;
@@ -12,7 +12,7 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 pub(crate) struct Lengths([Option<Draws>; 4]);
 
 impl Lengths {
-    pub(crate) fn new(setup: &Setup) -> Result<Lengths> {
+    pub(crate) fn new(setup: &Simulation) -> Result<Lengths> {
         let mut lengths = [const { None }; 4];
         for (length, fault) in lengths.iter_mut().zip(setup.faults.repeated()) {
             let lasts = fault.map(|(_, lasts)| lasts.delay(&setup.folder));
@@ -23,7 +23,7 @@ impl Lengths {
 
     /// Returns all faults of a run, sorted by start time: the setup's fixed faults and the random
     /// ones.
-    pub(crate) fn plan(&self, setup: &Setup, random: &mut Xoshiro256PlusPlus) -> Vec<Event> {
+    pub(crate) fn plan(&self, setup: &Simulation, random: &mut Xoshiro256PlusPlus) -> Vec<Event> {
         let Faults { crashes, partitions, clogs, slowness, events } = &setup.faults;
         let [mut down_for, mut split_for, mut clogged_for, mut slow_for] = self.0.clone();
         let mut plan = events.clone();
@@ -63,7 +63,7 @@ impl Lengths {
 }
 
 fn random_crashes(
-    setup: &Setup,
+    setup: &Simulation,
     crashes: &Crashes,
     lasts: &mut Draws,
     random: &mut Xoshiro256PlusPlus,
@@ -91,7 +91,7 @@ fn random_crashes(
 
 /// Draws the start times of a repeating fault, within the period in which clients send requests.
 /// The gaps are exponentially distributed, with the mean `every_ms`.
-fn times(setup: &Setup, every_ms: f64, random: &mut Xoshiro256PlusPlus) -> Vec<f64> {
+fn times(setup: &Simulation, every_ms: f64, random: &mut Xoshiro256PlusPlus) -> Vec<f64> {
     let end = setup.load.duration_ms as f64;
     let next = |at: &f64, random: &mut Xoshiro256PlusPlus| at + exponential(every_ms, random);
     let mut times = Vec::new();

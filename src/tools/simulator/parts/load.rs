@@ -2,7 +2,7 @@
 //! requests.
 
 use crate::base::random::{exponential, pick, uniform};
-use crate::file::setup::{Choice, Contact, Setup};
+use crate::file::setup::{Choice, Contact, Simulation};
 use anyhow::Result;
 use dynamo_latency::{Draws, math};
 use dynamo_protocol::ids::Key;
@@ -50,7 +50,7 @@ pub struct Keys {
 impl Keys {
     /// Creates a generator for the key distribution of `setup.load`. Different values of `stream`
     /// give independent sequences for the same seed.
-    pub fn new(setup: &Setup, seed: u64, stream: u64) -> Result<Keys> {
+    pub fn new(setup: &Simulation, seed: u64, stream: u64) -> Result<Keys> {
         Ok(Keys { load: Load::new(setup)?, random: dynamo_latency::stream(seed, stream) })
     }
 
@@ -63,7 +63,7 @@ impl Keys {
 const TASKS: [Task; 5] = [Task::Get, Task::Put, Task::Update, Task::Blind, Task::Delete];
 
 impl Load {
-    pub(crate) fn new(setup: &Setup) -> Result<Load> {
+    pub(crate) fn new(setup: &Simulation) -> Result<Load> {
         let load = &setup.load;
         let shares = match load.choice {
             Choice::Zipf(s) => {
@@ -161,7 +161,7 @@ mod tests {
 
     fn load(text: &str) -> Load {
         let head = "nodes = 3\n[cluster]\nn = 3\nr = 2\nw = 2\n[load]\n";
-        let setup: Setup = toml::from_str(&format!("{head}{text}")).unwrap();
+        let setup: Simulation = toml::from_str(&format!("{head}{text}")).unwrap();
         setup.check().unwrap();
         Load::new(&setup).unwrap()
     }

@@ -8,7 +8,6 @@ use crate::base::random::uniform;
 use crate::parts::disk::Disk;
 use dynamo_protocol::store::{Record, RecordKey};
 use dynamo_protocol::versions::Versioning;
-use dynamo_server::internal::open_log;
 use dynamo_server::storage::Log;
 use dynamo_server::storage::files::Files;
 use rand_xoshiro::Xoshiro256PlusPlus;
@@ -67,7 +66,8 @@ impl SimulatedLog {
         self.folder.with(1, |file| mutate(&mut file.bytes)).expect(NEVER_FAILS);
         let last = self.log.last();
         let answered = Some((last.life, last.number));
-        let opened = open_log(self.folder.clone(), answered, Some(versioning)).expect(NEVER_FAILS);
+        let opened =
+            Log::open_as(self.folder.clone(), answered, Some(versioning)).expect(NEVER_FAILS);
         let found = opened.last.map(|found| (found.life, found.number));
         (opened.log.readable().collect(), opened.has_gap || found != answered)
     }

@@ -3,7 +3,7 @@
 
 use crate::base::queue::Time;
 use crate::base::random::uniform;
-use crate::file::setup::{Link, Setup};
+use crate::file::setup::{Link, Simulation};
 use crate::file::unsteady::{LinkBounds, LinkConditions};
 use crate::parts::bandwidth::Bandwidth;
 use crate::parts::places::Place;
@@ -55,7 +55,7 @@ struct Cut {
 }
 
 impl Network {
-    pub(crate) fn new(setup: &Setup, bounds: Option<LinkBounds>) -> Result<Network> {
+    pub(crate) fn new(setup: &Simulation, bounds: Option<LinkBounds>) -> Result<Network> {
         let network = &setup.network;
         let class = |latency: &Latency, loss| -> Result<Class> {
             let legs = latency.legs(&setup.folder)?.map(Draws::new);

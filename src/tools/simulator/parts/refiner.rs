@@ -8,8 +8,8 @@
 use crate::base::queue::Time;
 use crate::parts::disk::Disk;
 use crate::results::refinement::Deviation;
-use dynamo_proofs::internal::{NodeStep, idle_work};
 use dynamo_proofs::refinement::{Observed, Tally, Verdict, Watcher};
+use dynamo_proofs::{NodeStep, idle_work};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Effect, Effects, Input, Timer};
 use dynamo_protocol::ids::{Key, NodeId};

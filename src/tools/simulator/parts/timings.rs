@@ -1,6 +1,6 @@
 //! Draws the simulated times that a node needs to process datagrams and to commit to its disk.
 
-use crate::file::setup::Setup;
+use crate::file::setup::Simulation;
 use anyhow::Result;
 use dynamo_latency::Draws;
 use rand_xoshiro::Xoshiro256PlusPlus;
@@ -12,7 +12,7 @@ pub(crate) struct Timings {
 }
 
 impl Timings {
-    pub(crate) fn new(setup: &Setup) -> Result<Timings> {
+    pub(crate) fn new(setup: &Simulation) -> Result<Timings> {
         Ok(Timings {
             processing: Draws::new(setup.machines.processing.delay(&setup.folder)?),
             commits: Draws::new(setup.machines.commit.delay(&setup.folder)?),

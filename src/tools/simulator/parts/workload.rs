@@ -1,7 +1,7 @@
 //! Gives the simulated clients their next tasks, and counts the tasks that they have begun.
 
 use crate::base::random::pick;
-use crate::file::simulation::Simulation;
+use crate::file::setup::Simulation;
 use crate::parts::load::{Load, Task};
 use crate::parts::writers::Writers;
 use anyhow::Result;
@@ -27,7 +27,7 @@ pub(crate) struct Workload {
 
 impl Workload {
     pub(crate) fn new(simulation: &Simulation) -> Result<Workload> {
-        let (setup, asked) = (&simulation.setup, &simulation.setup.load);
+        let (setup, asked) = (simulation, &simulation.load);
         let mut limit = asked.requests;
         if !asked.probes_ms.is_empty() {
             // Each measurement of staleness (probe) writes a new key, so there can be at most as

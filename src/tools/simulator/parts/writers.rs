@@ -2,7 +2,7 @@
 //! `[steady]`).
 
 use crate::base::random::pick;
-use crate::file::setup::Setup;
+use crate::file::setup::Simulation;
 use crate::file::steady::{LargeValues, Steady, WritePattern};
 use crate::parts::load::Task;
 use crate::parts::versions::name_of;
@@ -34,7 +34,7 @@ pub(crate) struct Writers {
 }
 
 impl Writers {
-    pub(crate) fn new(steady: Steady, setup: &Setup) -> Result<Writers> {
+    pub(crate) fn new(steady: Steady, setup: &Simulation) -> Result<Writers> {
         steady.check(setup)?;
         let mut ascending = Vec::from_iter(0..setup.load.keys);
         ascending.sort_by_cached_key(|key| name_of(*key));

@@ -126,7 +126,6 @@ impl Staleness {
 }
 
 /// The kinds of injected faults that an [`Outcome`] counts.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FaultKind {
     Crash,
@@ -153,7 +152,6 @@ impl FaultKind {
 
 impl Outcome {
     /// How many faults of this kind were injected.
-    #[doc(hidden)]
     pub fn faults(&self, kind: FaultKind) -> u64 {
         self.counts.get(kind.counter()).copied().unwrap_or(0)
     }

@@ -1,7 +1,7 @@
 //! The file format for the results of a sweep, which is a simulation with many seeds. A sweep can
 //! be split into parts (shards), and `dynamo merge` combines their files.
 
-use crate::file::setup::{Property, Setup};
+use crate::file::setup::{Property, Simulation};
 use crate::results::outcome::{Outcome, Violation};
 use crate::results::refinement::{Deviation, Refinement};
 use crate::results::seeds::{Seeds, Shard};
@@ -19,7 +19,7 @@ pub struct Sum {
     /// Always [`FORMAT`].
     pub format: u32,
     /// The setup that was simulated.
-    pub setup: Setup,
+    pub setup: Simulation,
     /// The first seed of the whole simulation, over all shards.
     pub seed: u64,
     /// The number of runs of the whole simulation, over all shards. Each run has its own seed.
@@ -40,7 +40,7 @@ pub struct Sum {
 
 impl Sum {
     /// The results of one shard.
-    pub fn new(setup: Setup, seeds: Seeds, outcome: Outcome, is_complete: bool) -> Sum {
+    pub fn new(setup: Simulation, seeds: Seeds, outcome: Outcome, is_complete: bool) -> Sum {
         let Seeds { seed, runs, shard: Shard { index, of } } = seeds;
         let (shards, refinement) = ([index].into(), None);
         Sum { format: FORMAT, setup, seed, runs, of, shards, is_complete, outcome, refinement }

@@ -2,7 +2,7 @@
 //! and requests and faults come from outside. The same calls give the same result.
 
 use crate::base::queue::Time;
-use crate::file::setup::{Load as Asked, MAX_NODES, Setup};
+use crate::file::setup::{Load as Asked, MAX_NODES, Simulation};
 use crate::parts::load::Load;
 use crate::parts::places::Place;
 use crate::results::outcome::Outcome;
@@ -87,7 +87,7 @@ pub struct Flight {
 impl Live {
     /// Creates a cluster without clients. `setup.load.clients` is ignored, but the other fields of
     /// `setup.load` apply.
-    pub fn new(mut setup: Setup, seed: u64) -> Result<Live> {
+    pub fn new(mut setup: Simulation, seed: u64) -> Result<Live> {
         setup.check()?;
         setup.load.clients = 0;
         let far = vec![false; setup.nodes as usize];
@@ -183,7 +183,7 @@ impl Live {
     /// `load`.
     pub fn load(&mut self, load: &Asked, count: u64) -> Result<()> {
         let world = &mut self.world;
-        let mut setup = Setup::clone(&world.setup);
+        let mut setup = Simulation::clone(&world.setup);
         let (keys, timeout_ms) = (setup.load.keys, setup.load.timeout_ms);
         setup.load = Asked { keys, timeout_ms, ..load.clone() };
         setup.check()?;

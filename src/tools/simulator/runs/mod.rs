@@ -13,13 +13,10 @@
 
 #[cfg(unix)]
 pub(crate) mod library;
-#[doc(hidden)]
 pub mod live;
 pub(crate) mod mutation;
-#[doc(hidden)]
 pub mod scripted;
 pub(crate) mod shrink;
 pub(crate) mod single;
-#[doc(hidden)]
 pub mod stepped;
 pub(crate) mod sweep;

@@ -4,7 +4,7 @@
 //! Afterwards the run checks that the cluster still works. Another node loses its disk and must
 //! finish fetching its data again. Then a put must succeed for every key.
 
-use crate::file::setup::{Property, Setup};
+use crate::file::setup::{Property, Simulation};
 use crate::parts::places::Place;
 use crate::parts::versions::name_of;
 use crate::results::outcome::{Outcome, Violation};
@@ -28,7 +28,7 @@ pub enum MutationTarget {
 /// recover, the outcome has a violation of `converges`. If a key accepts no put afterwards, it has
 /// a violation of `available-writes`.
 pub fn run_mutated(
-    setup: &Setup,
+    setup: &Simulation,
     seed: u64,
     target: MutationTarget,
     mutate: &mut dyn FnMut(&mut Vec<u8>),

@@ -5,7 +5,7 @@
 //! key [`KEY`]. A client keeps its context and its own writes when it starts a new session.
 
 use crate::base::queue::Time;
-use crate::file::setup::{Event, Faults, Load, Property, Setup};
+use crate::file::setup::{Event, Faults, Load, Property, Simulation};
 use crate::parts::places::NO_CLIENT;
 use crate::parts::versions::Version;
 use crate::world::{Prepared, World};
@@ -44,7 +44,7 @@ impl Scripted {
     /// Starts a cluster with `clients` scripted clients. A message takes 1 to 10 ms, and is lost
     /// only because of the faults in `events`.
     pub fn new(config: Config, clients: usize, events: Vec<Event>, seed: u64) -> Result<Scripted> {
-        let setup = Setup {
+        let setup = Simulation {
             title: String::new(),
             nodes: config.ring().nodes().len() as u32,
             cluster: (*config.settings()).into(),
@@ -57,6 +57,9 @@ impl Scripted {
             settle_ms: 0,
             holds: Vec::new(),
             may_fail: Vec::new(),
+            changes: None,
+            steady: None,
+            library: None,
             folder: Default::default(),
         };
         let world = World::new(&Prepared::new(&setup.into())?.with_config(config), seed);

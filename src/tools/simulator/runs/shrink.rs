@@ -1,7 +1,6 @@
 //! Shrinks a failing run: finds a smaller setup that violates the same property.
 
-use crate::file::setup::{self, Event, Faults, Load, Machines, Network, Property, Setup};
-use crate::file::simulation::Simulation;
+use crate::file::setup::{self, Event, Faults, Load, Machines, Network, Property, Simulation};
 use crate::world::Prepared;
 use anyhow::Result;
 use dynamo_latency::Delay;
@@ -10,11 +9,11 @@ use dynamo_latency::Delay;
 /// alters all random choices, so the original seed rarely fails again.
 const SEEDS: u64 = 64;
 
-type Case = (Setup, u64);
+type Case = (Simulation, u64);
 
 impl Simulation {
-    /// Removes and reduces parts of `setup` as long as some run still violates `property`. The other
-    /// fields, such as `changes`, stay as they are. Returns `None` if the run of `seed` does not
+    /// Removes and reduces parts of the simulation as long as some run still violates `property`.
+    /// `changes`, `steady` and `library` stay as they are. Returns `None` if the run of `seed` does not
     /// violate the property. `goes_on` is called before each attempt, and stops the search by
     /// returning false.
     ///
@@ -26,13 +25,11 @@ impl Simulation {
         property: Property,
         goes_on: &dyn Fn() -> bool,
     ) -> Result<Option<(Simulation, u64)>> {
-        let with = |setup| Simulation { setup, ..self.clone() };
         let events = Prepared::new(self)?.plan(seed);
-        let told = Setup { faults: Faults { events, ..Faults::default() }, ..self.setup.clone() };
-        let Some(mut best) = failing(&with(told), [seed], property)? else { return Ok(None) };
-        let improves = |best: &mut Case, change: &dyn Fn(&Setup) -> Option<Setup>| {
-            let Some(smaller) = change(&best.0).filter(|smaller| *smaller != best.0).map(with)
-            else {
+        let told = Simulation { faults: Faults { events, ..Faults::default() }, ..self.clone() };
+        let Some(mut best) = failing(&told, [seed], property)? else { return Ok(None) };
+        let improves = |best: &mut Case, change: &dyn Fn(&Simulation) -> Option<Simulation>| {
+            let Some(smaller) = change(&best.0).filter(|smaller| *smaller != best.0) else {
                 return Ok(false);
             };
             if smaller.check().is_err() || !goes_on() {
@@ -66,7 +63,7 @@ impl Simulation {
                 size /= 2;
             }
             if !has_shrunk || !goes_on() {
-                return Ok(Some((with(best.0), best.1)));
+                return Ok(Some(best));
             }
         }
     }
@@ -80,10 +77,10 @@ fn failing(
 ) -> Result<Option<Case>> {
     let prepared = Prepared::new(simulation)?;
     let fails = |seed: &u64| prepared.run(*seed).violations.contains_key(&property);
-    Ok(seeds.into_iter().find(fails).map(|seed| (simulation.setup.clone(), seed)))
+    Ok(seeds.into_iter().find(fails).map(|seed| (simulation.clone(), seed)))
 }
 
-fn without(setup: &Setup, from: usize, size: usize) -> Setup {
+fn without(setup: &Simulation, from: usize, size: usize) -> Simulation {
     let mut smaller = setup.clone();
     let events: &mut Vec<Event> = &mut smaller.faults.events;
     events.drain(from..(from + size).min(events.len()));
@@ -91,7 +88,7 @@ fn without(setup: &Setup, from: usize, size: usize) -> Setup {
 }
 
 /// A function that returns a smaller setup, or `None` if it cannot shrink the setup further.
-type Change = dyn Fn(&Setup) -> Option<Setup>;
+type Change = dyn Fn(&Simulation) -> Option<Simulation>;
 
 /// The ways to make a setup smaller, with the most effective ones first.
 const CHANGES: [&Change; 14] = [
@@ -105,27 +102,27 @@ const CHANGES: [&Change; 14] = [
     &|s| network(s, |n| n.loss = 0.0),
     &|s| network(s, |n| n.duplicate = 0.0),
     &|s| network(s, |n| n.latency = setup::Latency::All(Delay::Constant(1.0))),
-    &|s| Some(Setup { machines: Machines::default(), ..s.clone() }),
-    &|s| Some(Setup { nodes: s.nodes - 1, ..s.clone() }),
+    &|s| Some(Simulation { machines: Machines::default(), ..s.clone() }),
+    &|s| Some(Simulation { nodes: s.nodes - 1, ..s.clone() }),
     &|s| load(s, |l| l.mix.delete = 0.0),
     &|s| load(s, |l| l.mix.update = 0.0),
 ];
 
 /// Moves all faults to earlier times, and lets the clients stop earlier.
-fn earlier(setup: &Setup, factor: f64) -> Setup {
+fn earlier(setup: &Simulation, factor: f64) -> Simulation {
     let mut smaller = setup.clone();
     smaller.load.duration_ms = (setup.load.duration_ms as f64 * factor) as u64;
     smaller.faults.events.iter_mut().for_each(|event| event.at_ms *= factor);
     smaller
 }
 
-fn load(setup: &Setup, change: impl Fn(&mut Load)) -> Option<Setup> {
+fn load(setup: &Simulation, change: impl Fn(&mut Load)) -> Option<Simulation> {
     let mut smaller = setup.clone();
     change(&mut smaller.load);
     Some(smaller)
 }
 
-fn network(setup: &Setup, change: impl Fn(&mut Network)) -> Option<Setup> {
+fn network(setup: &Simulation, change: impl Fn(&mut Network)) -> Option<Simulation> {
     let mut smaller = setup.clone();
     change(&mut smaller.network);
     Some(smaller)

@@ -1,8 +1,7 @@
 //! Simulates a single run for one seed: first the load and the faults, then the final checks.
 
 use crate::base::queue::Time;
-use crate::file::setup::{Property, Setup};
-use crate::file::simulation::Simulation;
+use crate::file::setup::{Property, Simulation};
 use crate::results::outcome::Outcome;
 use crate::results::refinement::{Deviation, Refine, Refinement};
 use crate::world::backlog::WorkTimes;
@@ -12,20 +11,6 @@ use dynamo_proofs::refinement::Tally;
 use dynamo_protocol::policy::Policy;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Simulates one run. The same setup and seed give the same outcome.
-pub fn run(setup: &Setup, seed: u64) -> Result<Outcome> {
-    Simulation::from(setup.clone()).run(seed)
-}
-
-/// Simulates one run with a variant of the protocol (`policy`), such as a known bug from the
-/// museum. Compares each step of a node with the proved model.
-#[doc(hidden)]
-pub fn run_with_policy(setup: &Setup, seed: u64, policy: Policy) -> Result<(Outcome, Refinement)> {
-    let prepared = Prepared::new(&setup.clone().into())?.with_policy(policy);
-    let (outcome, steps) = prepared.run_refining(seed, u64::MAX);
-    Ok((outcome, Refinement { checked: Refine::All, steps }))
-}
-
 impl Simulation {
     /// Simulates one run. The same simulation and seed give the same outcome.
     pub fn run(&self, seed: u64) -> Result<Outcome> {
@@ -33,9 +18,16 @@ impl Simulation {
     }
 
     /// Simulates one run with a variant of the protocol, such as a known bug from the museum.
-    #[doc(hidden)]
     pub fn run_with_policy(&self, seed: u64, policy: Policy) -> Result<Outcome> {
         Ok(Prepared::new(self)?.with_policy(policy).run(seed))
+    }
+
+    /// Like [`Simulation::run_with_policy`], but also compares each step of a node with the proved
+    /// model.
+    pub fn run_refining(&self, seed: u64, policy: Policy) -> Result<(Outcome, Refinement)> {
+        let prepared = Prepared::new(self)?.with_policy(policy);
+        let (outcome, steps) = prepared.run_refining(seed, u64::MAX);
+        Ok((outcome, Refinement { checked: Refine::All, steps }))
     }
 }
 

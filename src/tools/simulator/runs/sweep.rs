@@ -1,8 +1,7 @@
 //! Runs many seeds, on all cores of a machine and on many machines.
 
 use crate::base::threads::spread;
-use crate::file::setup::Setup;
-use crate::file::simulation::Simulation;
+use crate::file::setup::Simulation;
 use crate::results::outcome::Outcome;
 use crate::results::refinement::{Refine, Refinement};
 use crate::results::seeds::Seeds;
@@ -12,34 +11,11 @@ use dynamo_proofs::refinement::Tally;
 use std::num::NonZeroUsize;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Runs all seeds of the shard and adds up their results. The sum does not depend on the number of
-/// threads. After each run, `goes_on` receives the number of finished runs, and can stop the sweep
-/// by returning false. Returns the sum so far, and whether it is complete.
-pub fn sweep(
-    setup: &Setup,
-    seeds: Seeds,
-    threads: NonZeroUsize,
-    goes_on: &(dyn Fn(u64) -> bool + Sync),
-) -> Result<(Outcome, bool)> {
-    let (outcome, _, is_complete) = sweep_refining(setup, seeds, Refine::Off, threads, goes_on)?;
-    Ok((outcome, is_complete))
-}
-
-/// Like [`sweep`], but also compares the nodes' steps with the proved model. The comparison does
-/// not change the [`Outcome`].
-pub fn sweep_refining(
-    setup: &Setup,
-    seeds: Seeds,
-    checked: Refine,
-    threads: NonZeroUsize,
-    goes_on: &(dyn Fn(u64) -> bool + Sync),
-) -> Result<(Outcome, Refinement, bool)> {
-    Simulation::from(setup.clone()).sweep(seeds, checked, threads, goes_on)
-}
-
 impl Simulation {
-    /// Like [`sweep_refining`], but for a whole simulation, whose members and quorums may change
-    /// during a run.
+    /// Runs all seeds of the shard and adds up their results. The sum does not depend on the number
+    /// of threads, nor on `checked`, which says how many steps are compared with the proved model.
+    /// After each run, `goes_on` receives the number of finished runs, and can stop the sweep by
+    /// returning false. Returns the sums so far, and whether they are complete.
     pub fn sweep(
         &self,
         seeds: Seeds,

@@ -56,7 +56,7 @@ fn one_routine_after_another_loses_no_write() {
 #[test]
 fn a_pair_finds_the_new_disk_that_vouches_for_a_backup() {
     let mut simulation = read("pairs.toml");
-    (simulation.setup.nodes, simulation.changes.as_mut().unwrap().spares) = (2, 0);
+    (simulation.nodes, simulation.changes.as_mut().unwrap().spares) = (2, 0);
     let vouches = [("forgotten-counter", "vouches"), ("unclean-stop", "trusted")];
     let seed = (0..500).find(|seed| loses(&simulation, *seed, &vouches)).unwrap();
     println!("seed {seed}");
@@ -66,7 +66,7 @@ fn a_pair_finds_the_new_disk_that_vouches_for_a_backup() {
 #[test]
 fn a_clean_stop_leaves_no_forwarded_put_in_doubt() {
     let mut simulation = read("pairs.toml");
-    let setup = &mut simulation.setup;
+    let setup = &mut simulation;
     (setup.nodes, setup.load.clients, setup.load.keys) = (6, 20, 100);
     setup.load.duration_ms = 15_000;
     for (procedure, is_felt) in [(Procedure::Restart, false), (Procedure::WipeDisk, true)] {
@@ -86,20 +86,21 @@ fn a_removed_node_is_stranded_by_the_file_that_it_has_read() {
     // This situation is rare. It needs the three procedures below in quick succession, and the seed
     // 98.
     let mut simulation = read("reaping.toml");
-    let (setup, changes) = (&mut simulation.setup, simulation.changes.as_mut().unwrap());
-    (setup.faults, setup.load.clients, setup.load.duration_ms) = (Faults::default(), 1, 40_000);
+    simulation.faults = Faults::default();
+    (simulation.load.clients, simulation.load.duration_ms) = (1, 40_000);
+    let changes = simulation.changes.as_mut().unwrap();
     (changes.every_ms, changes.replications) = (Some(1), Vec::new());
     changes.procedures =
         vec![Procedure::ReuseAddress, Procedure::BootRemoved, Procedure::MoveFounder];
     let Outcome { violations, counts, .. } = simulation.run(98).unwrap();
-    assert!(!violations.keys().any(|broken| simulation.setup.must_hold(*broken)), "{violations:?}");
+    assert!(!violations.keys().any(|broken| simulation.must_hold(*broken)), "{violations:?}");
     assert_eq!(counts["stranded"], 1);
 }
 
 #[test]
 fn addresses_change_hands_in_an_encrypted_cluster() {
     let mut simulation = read("procedures.toml");
-    simulation.setup.sealed = true;
+    simulation.sealed = true;
     let procedures = vec![Procedure::SwapAddresses, Procedure::ReuseAddress];
     simulation.changes.as_mut().unwrap().procedures = procedures;
     safe_runs(&simulation, 0..sample(4, 50));
@@ -109,7 +110,7 @@ fn addresses_change_hands_in_an_encrypted_cluster() {
 fn nodes_move_before_and_after_the_first_change() {
     for (procedure, is_sealed) in [(Procedure::MoveFounder, false), (Procedure::MoveAll, true)] {
         let mut simulation = read("procedures.toml");
-        (simulation.setup.sealed, simulation.setup.load.duration_ms) = (is_sealed, 20_000);
+        (simulation.sealed, simulation.load.duration_ms) = (is_sealed, 20_000);
         let changes = simulation.changes.as_mut().unwrap();
         (changes.spares, changes.procedures) = (4, vec![procedure]);
         assert!(safe_runs(&simulation, 0..sample(4, 100)).counts[procedure.name()] > 4);
@@ -131,7 +132,7 @@ fn no_step_reads_all_keys_of_a_member_that_returns() {
 fn a_cluster_that_is_not_whole_is_reported() {
     let mut simulation = changing();
     simulation.changes = None;
-    let setup = &mut simulation.setup;
+    let setup = &mut simulation;
     let crash = Event { crash: Some(1), ..Event::at(1_000.0, 10_000.0) };
     setup.faults = Faults { events: vec![crash], ..Faults::default() };
     setup.load.mix = Mix { get: 1.0, put: 0.0, update: 0.0, blind: 0.0, delete: 0.0 };
@@ -146,10 +147,10 @@ fn without_the_rules_for_old_layouts_the_same_mix_loses_writes() {
     if !dynamo_fixtures::sample::is_thorough() {
         // In the quick test, make the founding node n0 lose its disk at a fixed time. With random
         // faults alone, it takes hundreds of seeds to find a run that loses a write.
-        let faults = &mut simulation.setup.faults;
+        let faults = &mut simulation.faults;
         faults.crashes.as_mut().unwrap().disk_losses = 0;
         faults.events.push(Event { erase: Some(0), ..Event::at(2_000.0, 100.0) });
-        simulation.setup.load.duration_ms = 5_000;
+        simulation.load.duration_ms = 5_000;
     }
     let seed = (0..5_000).find(|seed| loses(&simulation, *seed, &[DROPS, SERVES])).unwrap();
     println!("seed {seed}");
@@ -161,7 +162,7 @@ fn a_wiped_founder_that_is_cut_off_hands_its_puts_to_the_owners() {
     let mut simulation = changing();
     let wipe = Event { erase: Some(0), ..Event::at(1_000.0, 100.0) };
     let split = Event { split: Some(vec![0]), ..Event::at(1_000.0, 29_000.0) };
-    simulation.setup.faults = Faults { events: vec![wipe, split], ..Faults::default() };
+    simulation.faults = Faults { events: vec![wipe, split], ..Faults::default() };
     // The founder refuses requests. With `SERVES` it takes puts, as after a wrong `admin up`.
     assert!((0..5).any(|seed| loses(&simulation, seed, &[SERVES, DROPS])));
     assert!(!(0..5).any(|seed| loses(&simulation, seed, &[SERVES])));
@@ -172,7 +173,7 @@ fn a_wiped_founder_that_is_cut_off_hands_its_puts_to_the_owners() {
 #[test]
 fn a_change_that_cannot_end_is_reported() {
     let mut simulation = changing();
-    simulation.setup.network.loss = 1.0;
+    simulation.network.loss = 1.0;
     let what = &simulation.run(0).unwrap().violations[&Property::Converges].what;
     assert!(what.contains("does not grow") && what.contains("n0 is in layout 0"), "{what}");
 }
@@ -180,8 +181,8 @@ fn a_change_that_cannot_end_is_reported() {
 #[test]
 fn no_step_of_a_change_reads_many_large_values() {
     let mut simulation = changing();
-    simulation.setup.faults = Faults::default();
-    let load = &mut simulation.setup.load;
+    simulation.faults = Faults::default();
+    let load = &mut simulation.load;
     (load.keys, load.requests, load.value_bytes, load.rate) = (1_000, None, 300_000, Some(20.0));
     (load.duration_ms, load.mix) =
         (8_000, Mix { get: 0.0, put: 0.0, update: 0.0, blind: 1.0, delete: 0.0 });
@@ -195,7 +196,7 @@ fn no_step_of_a_change_reads_many_large_values() {
 fn the_closing_test_has_room_for_more_members_than_siblings() {
     let mut simulation = changing();
     simulation.changes = None;
-    let setup = &mut simulation.setup;
+    let setup = &mut simulation;
     (setup.nodes, setup.faults, setup.load.duration_ms) = (65, Faults::default(), 100);
     setup.cluster = dynamo_protocol::settings::Settings::new(3, 2, 2).into();
     assert!(!safe_runs(&simulation, 0..1).violations.contains_key(&Property::NoFalseFailure));

@@ -29,7 +29,7 @@ fn the_library_loses_no_write_under_faults_changes_and_procedures() {
 fn a_put_is_applied_at_most_once_whatever_the_clocks_show() {
     let mut simulation = read("library.toml");
     for skew_ms in [0, 5_000, MAX_SKEW_MS] {
-        simulation.setup.machines.clock_skew_ms = skew_ms;
+        simulation.machines.clock_skew_ms = skew_ms;
         let all = safe_runs(&simulation, 0..sample(100, 1_000));
         for name in ["faults-lost-disks", "puts-for-other-nodes", "messages-for-other-nodes"] {
             assert!(all.counts[name] > 0, "{skew_ms} ms: {name}");
@@ -43,8 +43,8 @@ fn a_put_is_applied_at_most_once_whatever_the_clocks_show() {
 #[test]
 fn a_node_with_durable_writes_applies_a_put_at_most_once() {
     let mut simulation = read("library.toml");
-    simulation.setup.cluster.settings.durability = DurabilityMode::Durable;
-    simulation.setup.may_fail.clear();
+    simulation.cluster.settings.durability = DurabilityMode::Durable;
+    simulation.may_fail.clear();
     // Use many seeds: if a node wrongly kept its alias after losing its disk, only about one run in
     // 70 would show it.
     safe_runs(&simulation, 0..sample(150, 1_000));
@@ -55,7 +55,7 @@ fn a_node_with_durable_writes_applies_a_put_at_most_once() {
 #[test]
 fn a_put_that_is_forwarded_after_the_last_missed_ping_gets_its_answer() {
     let mut simulation = read("library.toml");
-    simulation.setup.machines.clock_skew_ms = 0;
+    simulation.machines.clock_skew_ms = 0;
     assert!(safe_runs(&simulation, 223..224).counts["forwarded-puts"] > 0);
 }
 
@@ -64,7 +64,7 @@ fn a_put_that_is_forwarded_after_the_last_missed_ping_gets_its_answer() {
 #[test]
 fn the_history_checker_recognises_a_put_of_several_datagrams() {
     let mut simulation = with_library("faults.toml");
-    (simulation.setup.load.value_bytes, simulation.setup.load.duration_ms) = (5_000, 5_000);
+    (simulation.load.value_bytes, simulation.load.duration_ms) = (5_000, 5_000);
     assert!(safe_runs(&simulation, 0..sample(2, 100)).counts["gets-found"] > 0);
 }
 
@@ -77,7 +77,7 @@ fn a_seed_gives_the_same_run_again() {
 #[test]
 fn a_thread_has_real_sockets_again_after_a_run() {
     let mut simulation = with_library("faults.toml");
-    simulation.setup.load.duration_ms = 1;
+    simulation.load.duration_ms = 1;
     simulation.run(0).unwrap();
     let node = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
     node.set_read_timeout(Some(std::time::Duration::from_secs(60))).unwrap();

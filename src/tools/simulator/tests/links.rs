@@ -1,15 +1,15 @@
 //! Tests nodes on links with limited bandwidth. A replica that missed writes must catch up at the
 //! link's rate, and overload must not lower throughput.
 
-use dynamo_simulator::{Choice, Mix, Outcome, Property, Setup, Simulation, run};
+use dynamo_simulator::{Choice, Mix, Outcome, Property, Simulation};
 
-fn setup(name: &str) -> Setup {
+fn setup(name: &str) -> Simulation {
     let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../models/simulations");
-    Simulation::read(&folder.join(name)).unwrap().setup
+    Simulation::read(&folder.join(name)).unwrap()
 }
 
-fn outcome(setup: &Setup) -> Outcome {
-    let outcome = run(setup, 0).unwrap();
+fn outcome(setup: &Simulation) -> Outcome {
+    let outcome = setup.run(0).unwrap();
     for property in Property::ALL.iter().filter(|property| setup.must_hold(**property)) {
         assert_eq!(outcome.violations.get(property), None);
     }
@@ -22,7 +22,7 @@ fn count(outcome: &Outcome, name: &str) -> u64 {
 
 /// Runs `setup`, and checks that the replicas catch up without sending much more than the missing
 /// data. The time limit in `setup` is twice the time that the link needs to carry that data.
-fn catches_up(setup: &Setup) -> Outcome {
+fn catches_up(setup: &Simulation) -> Outcome {
     let outcome = outcome(setup);
     let stored = count(&outcome, "puts-stored") * u64::from(setup.load.value_bytes);
     let data = stored * 3 / u64::from(setup.nodes);

@@ -34,10 +34,6 @@ fn read(name: &str) -> Simulation {
 fn safe_runs(simulation: &Simulation, seeds: std::ops::Range<u64>) -> Outcome {
     let mut all = Outcome::default();
     seeds.for_each(|seed| all.merge(&simulation.run(seed).unwrap()));
-    assert!(
-        !all.violations.keys().any(|it| simulation.setup.must_hold(*it)),
-        "{:?}",
-        all.violations
-    );
+    assert!(!all.violations.keys().any(|it| simulation.must_hold(*it)), "{:?}", all.violations);
     all
 }

@@ -11,12 +11,12 @@ use dynamo_protocol::versions::Versioning;
 use dynamo_simulator::Property::{
     AvailableWrites, Converges, NoFalseFailure, NoLostWrite, UniqueDots,
 };
-use dynamo_simulator::internal::{MutationTarget, run_mutated};
-use dynamo_simulator::{Outcome, Setup};
+use dynamo_simulator::{MutationTarget, run_mutated};
+use dynamo_simulator::{Outcome, Simulation};
 
 fn run(seed: u64, target: MutationTarget, mutate: impl Fn(&mut Mutator, &mut Vec<u8>)) -> Outcome {
     println!("seed {seed}, {target:?}");
-    let (mut setup, mut mutator) = (Setup::usual(), Mutator::new(seed));
+    let (mut setup, mut mutator) = (Simulation::usual(), Mutator::new(seed));
     (setup.nodes, setup.faults, setup.machines.log) = (4, Default::default(), true);
     (setup.load.keys, setup.load.duration_ms, setup.load.value_bytes) = (8, 2000, 8);
     setup.cluster.versioning = match mutator.below(4) {

@@ -17,7 +17,7 @@ fn clean_restarts_of_single_nodes_add_no_entry_to_a_context() {
     let mut simulation = read("restores.toml");
     let changes = simulation.changes.as_mut().unwrap();
     (changes.spares, changes.procedures) = (0, vec![Procedure::Restart]);
-    simulation.setup.nodes = 3;
+    simulation.nodes = 3;
     let all = safe_runs(&simulation, 0..4);
     assert!(all.counts["restart"] > 12, "{:?}", all.counts);
     assert_eq!(all.actors.0.len(), 3 + 1, "the longest context has an entry for each node");

@@ -3,14 +3,12 @@
 
 use crate::sample;
 use dynamo_simulator::pbs::{Delay, Legs, Quorum, Study};
-use dynamo_simulator::{
-    Faults, Outcome, Property, Seeds, Setup, Shard, Simulation, Sum, run, sweep,
-};
+use dynamo_simulator::{Faults, Outcome, Property, Refine, Seeds, Shard, Simulation, Sum};
 use std::num::NonZeroUsize;
 
 /// Returns the default setup, edited by `change`.
-fn usual(change: impl Fn(&mut Setup)) -> Setup {
-    let mut setup = Setup::usual();
+fn usual(change: impl Fn(&mut Simulation)) -> Simulation {
+    let mut setup = Simulation::usual();
     change(&mut setup);
     setup.check().unwrap();
     setup
@@ -18,16 +16,16 @@ fn usual(change: impl Fn(&mut Setup)) -> Setup {
 
 /// Returns the setup of a cluster without faults. The arguments are extra lines for the table
 /// `[cluster]`, for the table `[load]`, and for the rest of the file.
-fn calm(cluster: &str, load: &str, others: &str) -> Setup {
+fn calm(cluster: &str, load: &str, others: &str) -> Simulation {
     let text = format!("nodes = 6\n[cluster]\n{cluster}\n[load]\n{load}\n{others}");
-    let setup: Setup = toml::from_str(&text).unwrap_or_else(|error| panic!("{error}\n{text}"));
+    let setup: Simulation = toml::from_str(&text).unwrap_or_else(|error| panic!("{error}\n{text}"));
     setup.check().unwrap();
     setup
 }
 
-fn all(setup: &Setup, runs: u64) -> Outcome {
+fn all(setup: &Simulation, runs: u64) -> Outcome {
     let seeds = Seeds { seed: 0, runs, shard: Shard::WHOLE };
-    let (outcome, is_complete) = sweep(setup, seeds, two(), &|_| true).unwrap();
+    let (outcome, _, is_complete) = setup.sweep(seeds, Refine::Off, two(), &|_| true).unwrap();
     assert!(is_complete && outcome.runs == runs);
     outcome
 }
@@ -43,7 +41,7 @@ fn violations(outcome: &Outcome, property: Property) -> u64 {
 /// This test runs at most 150 seeds. `reports/simulation.md` has the results of thousands.
 #[test]
 fn the_default_faults_violate_no_property() {
-    let setup = Setup::usual();
+    let setup = Simulation::usual();
     let runs = sample(24, 150);
     let outcome = all(&setup, runs);
     for property in Property::ALL.iter().copied().filter(|property| setup.must_hold(*property)) {
@@ -94,7 +92,7 @@ fn the_default_faults_violate_no_property() {
 fn large_values_and_slow_disks_break_no_promise() {
     let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../models/simulations");
     let [outcome, _] = [("large.toml", 30), ("lossy.toml", 10)].map(|(name, runs)| {
-        let setup = Simulation::read(&folder.join(name)).unwrap().setup;
+        let setup = Simulation::read(&folder.join(name)).unwrap();
         let outcome = all(&setup, runs);
         for property in Property::ALL.iter().filter(|property| setup.must_hold(**property)) {
             assert_eq!(outcome.violations.get(property), None, "{name}");
@@ -169,8 +167,8 @@ fn contexts_grow_by_at_most_one_entry_for_each_crash() {
 
 #[test]
 fn the_run_depends_on_the_seed() {
-    let setup = Setup::usual();
-    let bytes = |seed| serde_json::to_string(&run(&setup, seed).unwrap()).unwrap();
+    let setup = Simulation::usual();
+    let bytes = |seed| serde_json::to_string(&setup.run(seed).unwrap()).unwrap();
     assert_eq!(bytes(7), bytes(7));
     assert_ne!(bytes(7), bytes(8));
 }
@@ -180,7 +178,7 @@ fn the_run_depends_on_the_seed() {
 /// saved will then give different runs.
 #[test]
 fn outcomes_are_the_same_everywhere() {
-    let outcome = run(&Setup::usual(), 1).unwrap();
+    let outcome = Simulation::usual().run(1).unwrap();
     let found = (outcome.events, outcome.packets, outcome.requests, outcome.load_ns);
     assert_eq!(found, (29_874, 9_909, 787, 30_000_000_000));
 }
@@ -192,7 +190,8 @@ fn neither_threads_nor_shards_change_anything() {
     let seeds = |shard: &str| Seeds { seed: 3, runs: 20, shard: shard.parse().unwrap() };
     let sum = |shard: &str, threads| {
         let threads = NonZeroUsize::new(threads).unwrap();
-        let (outcome, is_complete) = sweep(&setup, seeds(shard), threads, &|_| true).unwrap();
+        let (outcome, _, is_complete) =
+            setup.sweep(seeds(shard), Refine::Off, threads, &|_| true).unwrap();
         Sum::new(setup.clone(), seeds(shard), outcome, is_complete)
     };
     let whole = sum("0/1", 1);
@@ -217,7 +216,8 @@ fn neither_threads_nor_shards_change_anything() {
 #[test]
 fn a_stopped_sweep_is_reported_as_incomplete() {
     let seeds = Seeds { seed: 0, runs: 1_000, shard: Shard::WHOLE };
-    let (outcome, is_complete) = sweep(&Setup::usual(), seeds, two(), &|done| done < 3).unwrap();
+    let (outcome, _, is_complete) =
+        Simulation::usual().sweep(seeds, Refine::Off, two(), &|done| done < 3).unwrap();
     assert!(!is_complete && (3..=4).contains(&outcome.runs), "{}", outcome.runs);
 }
 
@@ -315,7 +315,7 @@ fn each_property_can_be_violated() {
     let busy = BUSY.replace("duration-ms = 20000", "duration-ms = 2000");
     let clocks = "n = 3\nr = 2\nw = 2\nversioning = \"vector-clock\"";
     let truncated = "n = 3\nr = 1\nw = 1\nversioning = \"vector-clock\"\nclock-limit = 1";
-    let cases: [(Property, u64, &str, &Setup); 5] = [
+    let cases: [(Property, u64, &str, &Simulation); 5] = [
         (Property::NoLostWrite, 500, "W = 1, and a disk is lost", &lost),
         (Property::NoResurrection, 500, "a late copy outlives what replaced it", &lost),
         (Property::Converges, 0, "nothing brings replicas together", &apart),
@@ -334,7 +334,7 @@ fn each_property_can_be_violated() {
     ];
     for (property, last_seed, why, setup) in cases {
         let violation =
-            (0..=last_seed).find_map(|seed| run(setup, seed).unwrap().violations.remove(&property));
+            (0..=last_seed).find_map(|seed| setup.run(seed).unwrap().violations.remove(&property));
         assert!(violation.is_some_and(|v| v.times >= v.runs && !v.what.is_empty()), "{why}");
     }
 }
@@ -348,31 +348,31 @@ fn a_failing_run_is_shrunk_to_a_smaller_one_that_fails_alike() {
         let crashes = setup.faults.crashes.as_mut().unwrap();
         (crashes.erase, crashes.every_ms) = (1.0, 2_000.0);
     });
-    let loses = |seed: &u64| violations(&run(&setup, *seed).unwrap(), Property::NoLostWrite) > 0;
+    let loses = |seed: &u64| violations(&setup.run(*seed).unwrap(), Property::NoLostWrite) > 0;
     let seed = (0..150).find(loses).expect("W = 1 loses a write");
-    let shrink = |setup: &Setup, seed| {
+    let shrink = |setup: &Simulation, seed| {
         Simulation::from(setup.clone()).shrink(seed, Property::NoLostWrite, &|| true).unwrap()
     };
-    let (Simulation { setup: smaller, .. }, found) = shrink(&setup, seed).unwrap();
+    let (smaller, found) = shrink(&setup, seed).unwrap();
     // The shrunk setup stays the same when it is written and read again.
     let text = toml::to_string(&smaller).unwrap();
-    assert_eq!(toml::from_str::<Setup>(&text).unwrap(), smaller);
-    let (before, after) = (run(&setup, seed).unwrap(), run(&smaller, found).unwrap());
+    assert_eq!(toml::from_str::<Simulation>(&text).unwrap(), smaller);
+    let (before, after) = (setup.run(seed).unwrap(), smaller.run(found).unwrap());
     assert!(after.violations.contains_key(&Property::NoLostWrite));
     assert!(after.requests * 2 < before.requests, "{} of {}", after.requests, before.requests);
     assert!(smaller.faults.events.len() <= 2 && smaller.faults.crashes.is_none(), "{text}");
-    assert_eq!(shrink(&Setup::usual(), 0), None);
+    assert_eq!(shrink(&Simulation::usual(), 0), None);
 }
 
 #[test]
 fn invalid_setups_are_refused() {
-    let refused = |change: fn(&mut Setup)| {
-        let mut setup = Setup::usual();
+    let refused = |change: fn(&mut Simulation)| {
+        let mut setup = Simulation::usual();
         change(&mut setup);
-        let error = setup.check().and_then(|()| run(&setup, 0).map(drop)).unwrap_err();
+        let error = setup.check().and_then(|()| setup.run(0).map(drop)).unwrap_err();
         format!("{error:#}")
     };
-    type Spoil = fn(&mut Setup);
+    type Spoil = fn(&mut Simulation);
     let cases: [(Spoil, &str); 8] = [
         (|s| s.nodes = 0, "nodes is 0; use 1 to 1024"),
         (|s| s.nodes = 2, "n is 3 but nodes is 2"),
@@ -399,7 +399,7 @@ fn the_operator_founds_the_cluster_again_only_after_the_loss_of_all_disks() {
         for node in 0..lost {
             text += &format!("[[faults.events]]\nat-ms = 500\nfor-ms = 500\nerase = {node}\n");
         }
-        let outcome = run(&toml::from_str(&text).unwrap(), 0).unwrap();
+        let outcome = toml::from_str::<Simulation>(&text).unwrap().run(0).unwrap();
         assert_eq!(violations(&outcome, Property::Converges), 0, "{outcome:?}");
         outcome.counts.get("founded-again").copied()
     };

@@ -72,7 +72,7 @@ fn failure(text: &str, seed: u64) -> Option<String> {
     let simulation = read(text).unwrap();
     let outcome = simulation.run(seed).unwrap();
     for (property, violation) in &outcome.violations {
-        if simulation.setup.must_hold(*property) {
+        if simulation.must_hold(*property) {
             return Some(violation.what.clone());
         }
     }

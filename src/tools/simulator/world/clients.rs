@@ -8,7 +8,7 @@ use crate::parts::versions::{Version, name_of};
 use crate::world::{Happening, World};
 use dynamo_properties::history::{Begun, Write};
 use dynamo_protocol::ids::{NodeId, RequestId};
-use dynamo_protocol::internal::PutResult;
+use dynamo_protocol::message::PutResult;
 use dynamo_protocol::message::{Answer, Operation, Replicas, Request};
 use dynamo_protocol::versions::Context;
 use dynamo_transport::codec::Frame;

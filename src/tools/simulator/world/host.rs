@@ -260,7 +260,7 @@ impl World {
     /// If the datagram asks this node to read a key, records whether the node already has a value
     /// for that key. The measurement of stale reads uses this record.
     fn record_freshness(&mut self, node: u32, datagram: &[u8]) {
-        for frame in dynamo_server::internal::frames(datagram).unwrap_or_default() {
+        for frame in dynamo_transport::codec::frames_of(datagram).unwrap_or_default() {
             let (id, key) = match frame {
                 Frame::Request(Request { id, key, .. })
                 | Frame::Peer {

@@ -25,8 +25,8 @@ mod procedures;
 mod restarts;
 
 use crate::base::queue::{Queue, Time};
-use crate::file::setup::{Event, Setup};
-use crate::file::simulation::{Changes, Simulation};
+use crate::file::changes::Changes;
+use crate::file::setup::{Event, Simulation};
 use crate::parts::clients::Clients;
 use crate::parts::faults;
 use crate::parts::files::Files;
@@ -62,7 +62,7 @@ const FAULTS: u64 = 3;
 /// A setup, together with the data that all its runs share: the hash ring, and the delay
 /// distributions that were read from files.
 pub(crate) struct Prepared {
-    setup: Arc<Setup>,
+    setup: Arc<Simulation>,
     config: Arc<Config>,
     network: Network,
     workload: Workload,
@@ -76,7 +76,7 @@ pub(crate) struct Prepared {
 pub(crate) struct World {
     // The parameters of the run, its simulated time, and its pending events.
     pub(crate) seed: u64,
-    pub(crate) setup: Arc<Setup>,
+    pub(crate) setup: Arc<Simulation>,
     pub(crate) random: Randoms,
     pub(crate) now: Time,
     pub(crate) queue: Queue<Happening>,
@@ -174,17 +174,16 @@ impl Happening {
 
 impl Prepared {
     pub(crate) fn new(simulation: &Simulation) -> Result<Prepared> {
-        let setup = &simulation.setup;
         simulation.check_library()?;
         Ok(Prepared {
-            setup: Arc::new(setup.clone()),
-            config: Arc::new(simulation.config()?),
+            setup: Arc::new(simulation.clone()),
+            config: Arc::new(simulation.founding_config()?),
             changes: simulation.changes.clone().unwrap_or_default(),
             workload: Workload::new(simulation)?,
             has_library: simulation.library.is_some(),
-            network: Network::new(setup, simulation.steady.and_then(|steady| steady.links))?,
-            timings: Timings::new(setup)?,
-            lengths: faults::Lengths::new(setup)?,
+            network: Network::new(simulation, simulation.steady.and_then(|steady| steady.links))?,
+            timings: Timings::new(simulation)?,
+            lengths: faults::Lengths::new(simulation)?,
         })
     }
 

@@ -2,8 +2,8 @@
 
 use crate::base::queue::Time;
 use crate::base::random::{exponential, pick};
+use crate::file::changes::Changes;
 use crate::file::setup::Property;
-use crate::file::simulation::Changes;
 use crate::world::procedures::Runbook;
 use crate::world::{Happening, World};
 use dynamo_protocol::door::Input;

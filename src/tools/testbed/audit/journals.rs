@@ -3,9 +3,9 @@
 use super::refinement::Refiner;
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use dynamo_protocol::ids::NodeId;
+use dynamo_udp::journal::Unrecorded;
 use dynamo_udp::journal::files::ENDING;
 use dynamo_udp::journal::format::Header;
-use dynamo_udp::journal::internal::{Unrecorded, unrecorded};
 use dynamo_udp::journal::join::Joined;
 use dynamo_udp::journal::run::{Event, Run};
 use dynamo_udp::journal::segment::Segment;
@@ -131,6 +131,6 @@ pub(super) fn joined<'a>(
             progress.finish_and_clear();
             return None;
         };
-        Some((at, event, unrecorded(&joined)))
+        Some((at, event, joined.unrecorded()))
     })
 }

@@ -16,7 +16,6 @@ mod records;
 mod scalars;
 mod verdicts;
 
-#[doc(hidden)]
 pub use caveats::Caveat;
 
 use anyhow::{Context as _, Result, ensure};
@@ -60,7 +59,6 @@ pub struct History {
 impl History {
     /// Reads a whole history. `assumed` contains the facts about the store that the user has
     /// supplied. If `is_set` is true, the store is treated as a set even if no operation shows that.
-    #[doc(hidden)]
     pub fn read(input: impl BufRead, assumed: &Assumed, is_set: bool) -> Result<History> {
         let mut bytes = read_all(input, "it cannot be read")?;
         if bytes.starts_with(&GZIP) {
@@ -119,7 +117,6 @@ impl History {
     }
 
     /// Returns the name of the file's format, such as "JSON" or "EDN".
-    #[doc(hidden)]
     pub fn format(&self) -> &'static str {
         self.format
     }
@@ -145,7 +142,6 @@ impl History {
 
     /// Returns warnings about the parts of the history that were not checked, or whose meaning had
     /// to be guessed.
-    #[doc(hidden)]
     pub fn caveats(&self) -> impl Iterator<Item = &Caveat> {
         self.caveats.all()
     }

@@ -9,7 +9,6 @@ const TIED: &str = "The verdict depends on the order of events with equal times.
 
 impl History {
     /// Checks the history. Returns the number of operations, the number of keys, and the verdicts.
-    #[doc(hidden)]
     pub fn check(&self) -> Result<(u64, usize, Vec<Finding>)> {
         let judge = self.judge(self.events.as_slice(), self.initial())?;
         let (operations, keys, has_reads) = (judge.operations(), judge.keys(), judge.has_reads());

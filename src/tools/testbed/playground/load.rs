@@ -8,7 +8,7 @@ use dynamo_properties::history::{History, Write};
 use dynamo_protocol::versions::Context;
 use dynamo_simulator::live::Finished;
 use dynamo_simulator::pbs::Histogram;
-use dynamo_simulator::{Keys, Setup, Staleness};
+use dynamo_simulator::{Keys, Simulation, Staleness};
 use dynamo_udp::client::{Client, Key, Read, Value};
 use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
@@ -60,7 +60,7 @@ impl LoadState {
 }
 
 /// Starts the client threads of `setup.load`. They send `count` requests in total.
-pub(super) fn start(shared: &Arc<Shared>, setup: &Setup, count: u64) -> Result<()> {
+pub(super) fn start(shared: &Arc<Shared>, setup: &Simulation, count: u64) -> Result<()> {
     let clients = setup.load.clients;
     ensure!(
         clients <= MAX_CLIENTS,

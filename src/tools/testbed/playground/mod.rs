@@ -39,7 +39,7 @@ const STATUS_TIMEOUT: Duration = Duration::from_millis(150);
 /// A cluster of real node processes, and the threads that control and poll them.
 struct RealCluster {
     shared: Arc<Shared>,
-    setup: dynamo_simulator::Setup,
+    setup: dynamo_simulator::Simulation,
     changes: Option<Sender<Change>>,
     threads: Vec<JoinHandle<()>>,
     began: Instant,

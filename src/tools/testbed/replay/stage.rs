@@ -6,7 +6,7 @@
 
 use anyhow::{Context as _, Result, bail, ensure};
 use dynamo_models::cluster_model::{Action, State};
-use dynamo_models::scenario::{Batches, FaultMode};
+use dynamo_models::scenario::Batches;
 use dynamo_models::trace::Trace;
 use dynamo_protocol::door::{Ambient, Effect, Effects, Input};
 use dynamo_protocol::ids::{NodeId, RequestId};
@@ -83,7 +83,7 @@ fn found(trace: &Trace, cluster: &mut dyn Cluster) -> Result<()> {
         // disks, the flushed state is also the backup that a crash restores.
         (0..trace.nodes() as u64).map(NodeId).try_for_each(|node| cluster.flush(node))?;
     }
-    if scenario.faults.has(FaultMode::DiskCheck) {
+    if scenario.faults.disk_check {
         (0..trace.nodes() as u64).map(NodeId).try_for_each(|node| back_up(cluster, node))?;
     }
     Ok(())

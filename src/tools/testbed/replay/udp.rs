@@ -12,7 +12,6 @@ use crate::torture::damage::{Files, add_files, read_files};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use dynamo_client::wire::caller::Caller;
 use dynamo_models::cluster_model::{Disk, State};
-use dynamo_models::scenario::FaultMode;
 use dynamo_models::trace::Trace;
 use dynamo_protocol::door::{Input, Start};
 use dynamo_protocol::ids::NodeId;
@@ -92,7 +91,7 @@ impl Cluster {
             folder: folder.context("cannot make a folder for the data")?,
             scenario: scenario.to_toml(),
             goes_back: scenario.faults.restored_disks,
-            backed_up: if scenario.faults.has(FaultMode::DiskCheck) { "" } else { STORE },
+            backed_up: if scenario.faults.disk_check { "" } else { STORE },
             machines: (0..trace.nodes()).map(machine).collect::<Result<_>>()?,
             sabotage: None,
             clients: socket()?,

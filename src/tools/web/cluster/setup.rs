@@ -8,7 +8,7 @@ use crate::{Query, Refusal};
 use dynamo_latency::{Delay, Latency};
 use dynamo_protocol::settings::{Quorum, Settings};
 use dynamo_server::delays::Lengths;
-use dynamo_simulator::{Load, Network, Setup};
+use dynamo_simulator::{Load, Network, Simulation};
 use maud::{Markup, html};
 
 const MAX_NODES: u32 = 60;
@@ -40,7 +40,7 @@ const FIELDS: &[Field<'_>] = &[
 #[derive(Clone, Debug)]
 pub struct Plan {
     /// The cluster's description in the simulator's format.
-    pub setup: Setup,
+    pub setup: Simulation,
     pub gossips: bool,
     pub is_real: bool,
 }
@@ -62,7 +62,7 @@ impl Plan {
             _ => Delay::Constant(latency),
         };
         let (gossips, usual) = (query.get("gossip") != Some("off"), Lengths::DEFAULT);
-        let setup = Setup {
+        let setup = Simulation {
             title: query.get("name").unwrap_or("My cluster").chars().take(60).collect(),
             nodes,
             cluster: settings.into(),
@@ -75,7 +75,7 @@ impl Plan {
             machines: dynamo_simulator::Machines::default(),
             load: Load { keys: 1 << bits, timeout_ms: 3 * timeout_ms, ..Load::default() },
             faults: dynamo_simulator::Faults::default(),
-            ..Setup::usual()
+            ..Simulation::usual()
         };
         Ok(Plan { setup, gossips, is_real: query.get("on") == Some("real") })
     }

@@ -19,7 +19,7 @@ pub(crate) use world::fault_names;
 
 use crate::scenarios::{delay_links, reaching};
 use crate::{Query, Refusal, Work, check, verdict};
-use dynamo_models::check::internal::{Ahead, Conclusion, Finder};
+use dynamo_models::check::{Ahead, Conclusion, Finder};
 use dynamo_models::scenario::Scenario;
 use dynamo_models::trace::{self, Found, Mismatch, TraceFile, replay_on_core};
 use maud::{Markup, html};

@@ -4,13 +4,12 @@
 use super::world::{Origin, World, places, written};
 use crate::Query;
 use crate::museum::consequence;
-use dynamo_models::check::internal::{Caption, outcomes_of, settings_line};
 use dynamo_models::check::with_delays;
-use dynamo_models::cluster_model::internal::copies_in_words;
-use dynamo_models::cluster_model::internal::{BEYOND_THE_BOUND, WithinBound, in_flight};
+use dynamo_models::check::{Caption, outcomes_of, settings_line};
 use dynamo_models::cluster_model::{Action, Host, Process, State, Violated};
-use dynamo_models::scenario::internal::NodeNumbers;
-use dynamo_models::scenario::internal::remark_on_nodes;
+use dynamo_models::cluster_model::{BEYOND_THE_BOUND, WithinBound};
+use dynamo_models::scenario::NodeNumbers;
+use dynamo_models::scenario::remark_on_nodes;
 use dynamo_models::scenario::{Mechanism, Property};
 use dynamo_models::trace::{Row, Step, Trace, svg};
 use maud::{Markup, PreEscaped, html};
@@ -88,7 +87,7 @@ fn caption(world: &World, run: &Trace) -> Markup {
         div.caption {
             p.settings {
                 (settings_line(&world.scenario))
-                @if let Some(delays) = world.scenario.delays() { ". Searches cover the runs " (with_delays(delays)) }
+                @if let Some(delays) = world.scenario.search.delays { ". Searches cover the runs " (with_delays(delays)) }
             }
             @if let Some(remark) = remark_on_nodes(&world.scenario) { p.settings { (remark) } }
             @if let Some(Caption { answer, cause, steps }) = Caption::of(run, world.outcome) {
@@ -105,7 +104,7 @@ fn caption(world: &World, run: &Trace) -> Markup {
 }
 
 fn flying(run: &Trace, number: usize) -> Markup {
-    let messages = in_flight(run, number);
+    let messages = run.in_flight(number);
     html! { p.small.in-flight { "Messages in flight: " (messages.len()) @for it in messages { " " code { (it) } } } }
 }
 
@@ -209,7 +208,7 @@ fn reached(run: &Trace, number: usize) -> Markup {
 /// Renders the copies that each node holds after a step. Copies that the step wrote are
 /// highlighted, and copies that it removed are struck out.
 fn nodes(run: &Trace, before: &State, after: &State) -> Markup {
-    let copies = |host: &Host| copies_in_words(&run.model, host);
+    let copies = |host: &Host| run.model.copies_in_words(host);
     let numbers = NodeNumbers::of(run.model.scenario());
     html! {
         dl.nodes {

@@ -12,9 +12,8 @@
 use crate::scenarios::reaching;
 use crate::{Query, Refusal, Work, scenarios};
 use dynamo_models::analyses::promises::{Promise, counterexample, smallest, words};
-use dynamo_models::check::internal::{Conclusion, Finder};
-use dynamo_models::cluster_model::internal::actions_after_setup;
-use dynamo_models::scenario::internal::inherit_members;
+use dynamo_models::check::{Conclusion, Finder};
+use dynamo_models::scenario::inherit_members;
 use dynamo_models::scenario::{Exhibit, Fault, FaultCounts, Faults, Mechanism, Property, Scenario};
 use dynamo_models::trace::{Found, Step, Trace, model_for};
 
@@ -108,7 +107,7 @@ impl World {
         // Replay the run in the model that the link will use. The search may have used symmetry
         // reduction, and then the same actions have different indexes in its model.
         let model = model_for(&world.scenario, world.property).ok()?;
-        let run = Trace::new(&model, world.property, &actions_after_setup(found));
+        let run = Trace::new(&model, world.property, &found.actions_after_setup());
         Some(world.link_to(&run, &places(&run)))
     }
 

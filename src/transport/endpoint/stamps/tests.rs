@@ -1,13 +1,11 @@
 use super::*;
-use crate::codec::Header;
 use crate::endpoint::QUEUE_BYTES;
 use crate::endpoint::contacts::MAX_CONTACTS;
-use crate::status::{Members, Status};
-use dynamo_protocol::ids::{ClientId, RequestId, Value};
+use crate::status::Members;
+use dynamo_protocol::ids::{ClientId, NodeId, RequestId, Value};
 use dynamo_protocol::membership::{Membership, View};
 use dynamo_protocol::message::{AnyLayout, Operation, Request};
 use dynamo_protocol::ring::{Layout, Member, Strategy};
-use dynamo_protocol::versions::Incarnation;
 use std::net::{IpAddr, Ipv4Addr};
 
 const THERE: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 1);
@@ -55,35 +53,6 @@ fn call(
     frames
 }
 
-/// Plays a node of version 0.1.2, which cannot read stamped datagrams. Returns the calls from
-/// `sender` that this node can read. If `cluster` is given, the node answers probes as a member of
-/// that cluster.
-fn read_by_old(sender: &mut Endpoint, cluster: Option<&str>, now: Duration) -> Vec<Frame> {
-    let mut calls = Vec::new();
-    for datagram in datagrams(sender, now) {
-        let Ok((_, piece)) = Header::parse(&datagram) else { continue };
-        match (codec::decode(piece).unwrap(), cluster) {
-            (Frame::Examine { nonce, .. }, Some(cluster)) => {
-                let status = Status { members: Some(members(cluster).into()), ..Status::default() };
-                assert!(!takes_unstamped(
-                    sender,
-                    &Frame::Examined { nonce, status: status.into() },
-                    now
-                ));
-                calls.extend(read_by_old(sender, None, now));
-            }
-            (Frame::Examine { .. }, None) => {}
-            (call, _) => calls.push(call),
-        }
-    }
-    calls
-}
-
-fn reaches_old(sender: &mut Endpoint, cluster: Option<&str>, now: Duration) -> bool {
-    sender.queue(THERE, &PING, now);
-    read_by_old(sender, cluster, now).contains(&PING)
-}
-
 fn takes_unstamped(receiver: &mut Endpoint, frame: &Frame, now: Duration) -> bool {
     !receiver.receive(THERE, &codec::encode(frame, 1).unwrap()[0], now).is_empty()
 }
@@ -120,62 +89,23 @@ fn a_client_keeps_the_cluster_that_it_first_meets() {
 }
 
 #[test]
-fn an_earlier_version_gets_calls_only_once_it_shows_the_right_cluster() {
-    let sender = &mut node("a");
-    assert!(!reaches_old(sender, None, START));
-    assert!(!reaches_old(sender, Some("b"), PATIENCE));
-    assert!(!takes_unstamped(sender, &gossip(), PATIENCE));
-    reaches_old(sender, Some("a"), 2 * PATIENCE);
-    assert!(reaches_old(sender, None, 2 * PATIENCE));
-}
-
-#[test]
-fn the_format_follows_an_upgrade_and_a_downgrade() {
-    let (sender, later) = (&mut node("a"), PROBE_UNSTAMPED_EVERY);
-    assert!(reaches_old(sender, Some("a"), START));
-    assert_eq!(call(sender, &PING, &mut node("a"), later), [PING]);
-    assert!(!reaches_old(sender, Some("a"), later));
-    assert!(reaches_old(sender, Some("a"), later + PATIENCE));
-}
-
-#[test]
-fn a_starting_member_of_an_earlier_version_gets_only_its_rollback_counter() {
-    let sender = &mut node("a");
-    call(sender, &PING, &mut node("a"), START);
-    let life = Incarnation(1);
-    assert!(takes_unstamped(sender, &of_peer(AnyLayout::AskMark { life }), START));
-    let answer = of_peer(AnyLayout::KnownMark { life, mark: 7 });
-    sender.queue(THERE, &gossip(), START);
-    sender.queue(THERE, &answer, START);
-    assert_eq!(read_by_old(sender, None, START), [answer]);
-}
-
-#[test]
-fn an_earlier_version_gets_the_recent_calls_again() {
-    let cases = [
-        (MAX_UNREAD, START, MAX_UNREAD),
-        (MAX_UNREAD + 1, START, MAX_UNREAD),
-        (1, MAX_UNREAD_AGE, 0),
-    ];
-    for (calls, now, read) in cases {
-        let sender = &mut node("a");
-        for _ in 0..calls {
-            sender.queue(THERE, &PING, START);
-        }
-        assert_eq!(read_by_old(sender, Some("a"), now).len(), read);
-    }
+fn a_call_without_a_stamp_is_taken_unless_its_address_belongs_to_another_cluster() {
+    let receiver = &mut node("a");
+    assert!(takes_unstamped(receiver, &gossip(), START));
+    call(receiver, &PING, &mut node("b"), START);
+    assert!(!takes_unstamped(receiver, &gossip(), START));
 }
 
 #[test]
 fn many_clients_do_not_make_a_node_forget_its_members() {
     let sender = &mut node("a");
     sender.trusted = Some([THERE].into());
-    assert!(reaches_old(sender, Some("a"), START));
+    call(sender, &PING, &mut node("b"), START);
     for port in 0..MAX_CONTACTS {
         assert_eq!(sender.contacts.len(), port + 1);
         sender.contact(([10, 0, 0, 1], port as u16).into());
     }
-    assert!(sender.contacts.len() == 2 && reaches_old(sender, None, START));
+    assert!(sender.contacts.len() == 2 && sender.is_foreign(THERE));
 }
 
 #[test]

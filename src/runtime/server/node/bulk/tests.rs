@@ -179,17 +179,6 @@ fn a_scan_misses_no_object_that_a_cleanup_turns_into_hints() {
     assert_eq!(Vec::from_iter(copies.objects.into_keys()), [Key::from("k")]);
 }
 
-#[test]
-fn the_empty_answer_of_an_earlier_release_is_not_a_page() {
-    let (owner, mut horizons) = (&mut owner(0), Horizons::default());
-    let scan = Scan { span: Span::of(Key::default()), hints: false };
-    let copies = owner.scanned(&horizons.request(NodeId(0), &scan), None);
-    let page = Page { copies, ..owner.page(&scan) };
-    assert_eq!(horizons.answer(page.clone()), None);
-    assert_eq!(horizons.request(NodeId(0), &scan), scan);
-    assert_eq!(horizons.answer(page.clone()), Some(page));
-}
-
 /// Three owners under constant load. In each step, clients overwrite the key `hot` and add a new
 /// key. Node number n receives these writes 3n steps late.
 struct BusyCluster {

@@ -7,7 +7,7 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, Step, plan};
 use dynamo_protocol::ring::{Layout, Member};
 use dynamo_transport::status::{Digests, Members};
-use dynamo_udp::client::internal::Host;
+use dynamo_udp::client::names::Host;
 use serde_json::json;
 use std::net::SocketAddr;
 use std::process::ExitCode;

@@ -16,7 +16,8 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, LayoutHash, Step};
 use dynamo_protocol::ring::Member;
 use dynamo_transport::status::{Digests, Members, Status};
-use dynamo_udp::client::internal::{Answers, Host, Names, ask_until};
+use dynamo_udp::client::book::{Answers, ask_until};
+use dynamo_udp::client::names::{Host, Names};
 use serde_json::Value;
 use std::fmt::Display;
 use std::net::SocketAddr;
@@ -314,7 +315,7 @@ impl Admin {
     /// cluster, and the address if it is known.
     fn locate(&self, member: &Member) -> Result<(LayoutHash, Option<SocketAddr>)> {
         let (status, members) = self.asked(Digests::Layout)?;
-        let known = dynamo_server::internal::addresses(&status, self.node);
+        let known = status.addresses(self.node);
         let known = known.into_iter().find(|(node, _)| *node == member.id).map(|(_, at)| at);
         // The contacted node has no address for a node whose join is only staged. Then use the
         // address in `member`, which comes from the plan.

@@ -101,7 +101,6 @@ impl Admin {
         {
             bail!("the plan is {short} by now, not {wanted}; look at it with `dynamo admin plan`");
         }
-        self.check_versions(&members, &plan.after)?;
         self.check_can_end(&members.membership, &plan.after, args.force)?;
         let started = Instant::now();
         self.tell(&Command::Commit(plan.hash))?;

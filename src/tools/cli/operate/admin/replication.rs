@@ -2,10 +2,10 @@
 
 use super::Admin;
 use super::change::planned_layout;
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, bail};
 use dynamo_protocol::membership::Step;
-use dynamo_protocol::ring::{Layout, Member, Replication};
-use dynamo_transport::status::{Digests, Members};
+use dynamo_protocol::ring::{Layout, Replication};
+use dynamo_transport::status::Digests;
 use std::process::ExitCode;
 
 #[derive(clap::Args)]
@@ -36,7 +36,7 @@ impl Admin {
         let (status, members) = self.asked(Digests::Layout)?;
         let planned = status.replication(&planned_layout(&members)?);
         let wanted = Replication { n, r, w };
-        if planned.with_context(|| too_old(&members.me))? == wanted {
+        if planned == Some(wanted) {
             bail!("the cluster or its plan has {wanted} already; see `dynamo admin status`");
         }
         self.stage(Step::Replication(wanted))
@@ -50,35 +50,7 @@ impl Admin {
         after: &Layout,
     ) -> Result<Option<[Replication; 2]>> {
         let Some(new) = after.replication() else { return Ok(None) };
-        let (status, members) = self.asked(Digests::Layout)?;
-        let old = status.replication(before).with_context(|| too_old(&members.me))?;
-        Ok((old != new).then_some([old, new]))
+        let old = self.asked(Digests::Layout)?.0.replication(before);
+        Ok(old.filter(|old| *old != new).map(|old| [old, new]))
     }
-
-    /// Refuses a plan that sets N, R and W if some member runs a release too old to decode that
-    /// plan. Otherwise the layout change would wait for that member forever. The first time that a
-    /// cluster changes N, R or W, the plan is also refused if a current member does not answer.
-    pub(super) fn check_versions(&self, members: &Members, after: &Layout) -> Result<()> {
-        if after.replication().is_none() {
-            return Ok(());
-        }
-        let before = members.membership.current();
-        let joiners = after.members().iter().filter(|member| !before.has(member.id));
-        for member in before.members().iter().chain(joiners) {
-            match self.examine_member_for(member, Digests::Layout)? {
-                Some(status) if status.replication(after).is_none() => bail!(too_old(member)),
-                None if before.replication().is_none() && before.has(member.id) => bail!(
-                    "{} does not answer, and may be of a version that cannot change N, R or W; start it, or \
-                     remove or replace it in a plan of its own",
-                    member.name
-                ),
-                _ => {}
-            }
-        }
-        Ok(())
-    }
-}
-
-fn too_old(member: &Member) -> String {
-    format!("{} runs a version that cannot change N, R or W; upgrade it first", member.name)
 }

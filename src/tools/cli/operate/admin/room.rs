@@ -4,7 +4,7 @@
 use super::Admin;
 use anyhow::{Result, bail};
 use dynamo_protocol::ids::NodeId;
-use dynamo_protocol::internal::suffice;
+use dynamo_protocol::inspect::suffice;
 use dynamo_protocol::membership::Membership;
 use dynamo_protocol::ring::{Layout, Replication, Ring};
 use dynamo_protocol::settings::Settings;
@@ -33,8 +33,6 @@ impl Admin {
         if let Some(advice) = advice(&names(layouts, full_in_plan(layouts[0], after, &all))) {
             bail!("the change could not end, because {advice}");
         }
-        // Nodes of older releases do not report N, R and W. The rest of the check needs these
-        // numbers, so it is skipped for such nodes.
         let quorums = self.asked(Digests::Layout)?.0.replication(layouts[0]);
         let Some(Replication { n, r, w }) = quorums.filter(|_| !is_forced) else { return Ok(()) };
         let proposed = known.propose(after.clone());

@@ -6,7 +6,7 @@ use super::plan::LOOK_EVERY;
 use crate::tell;
 use anyhow::{Result, bail};
 use dynamo_transport::status::{Members, Status};
-use dynamo_udp::client::internal::{Addresses, ask_until};
+use dynamo_udp::client::book::{Addresses, ask_until};
 use std::thread::sleep;
 use std::time::Instant;
 

@@ -6,7 +6,9 @@ use super::{NODES, Sealing};
 use anyhow::{Context as _, Result};
 use dynamo_client::wire::caller::PING_TIMEOUT;
 use dynamo_protocol::membership::LayoutHash;
-use dynamo_udp::client::internal::{self, Answers, Book, Host, Names};
+use dynamo_udp::client::book::{Answers, Book};
+use dynamo_udp::client::names::{Host, Names};
+use dynamo_udp::client::pool;
 use dynamo_udp::client::{Bulk, Client};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -104,16 +106,16 @@ impl Found {
         let client = Client::connect(&[&[first], &self.nodes[..]].concat());
         let client = client.context("cannot connect")?.with_timeout(timeout);
         let mut client = sealing.secrets.iter().fold(client, Client::with_secrets);
-        internal::set_nodes(&mut client, &self.nodes);
-        internal::set_alive(&mut client, &self.alive);
+        pool::set_nodes(&mut client, &self.nodes);
+        pool::set_alive(&mut client, &self.alive);
         if self.cluster.is_some() {
-            internal::set_cluster(&mut client, self.cluster);
+            pool::set_cluster(&mut client, self.cluster);
         }
         Ok(client)
     }
 
     pub(crate) fn bulk(&self, sealing: &Sealing, timeout: Duration) -> Result<Bulk> {
-        internal::bulk(self.cluster, &self.nodes, sealing.secrets.as_ref(), timeout)
+        Bulk::connect_to(self.cluster, &self.nodes, sealing.secrets.as_ref(), timeout)
     }
 }
 

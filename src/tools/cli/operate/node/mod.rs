@@ -4,8 +4,8 @@ mod monitor;
 
 use super::{allow_many_files, tell};
 use anyhow::Result;
+use dynamo_udp::ConfigFile;
 use dynamo_udp::disk::Disk;
-use dynamo_udp::internal::ConfigFile;
 use dynamo_udp::{NodeError, Stopper, UdpServer};
 use std::fmt::Display;
 use std::io::Read;

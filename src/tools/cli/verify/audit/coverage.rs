@@ -29,7 +29,7 @@ impl Coverage {
         let file = scenarios::file(name)?;
         let scenario = scenarios::load(&file)?;
         anyhow::ensure!(
-            scenario.delays().is_none(),
+            scenario.search.delays.is_none(),
             "{} bounds its delays, but coverage needs all runs: name another scenario",
             name.display()
         );

@@ -2,7 +2,7 @@
 
 use crate::verify::columns;
 use dynamo_protocol::store::RecordKey;
-use dynamo_testbed::internal::audit::{short, time};
+use dynamo_testbed::audit::{short, time};
 use dynamo_udp::journal::replay::{Difference, Mismatch};
 use dynamo_udp::journal::words;
 

@@ -13,7 +13,7 @@ use comfy_table::presets;
 use dynamo_models::search::Limits;
 use dynamo_proofs::refinement::Tally;
 use dynamo_protocol::words::shortened;
-use dynamo_testbed::internal::audit::{self, Audit, ClientVerdicts, Deviation, NodeVerdict, time};
+use dynamo_testbed::audit::{self, Audit, ClientVerdicts, Deviation, NodeVerdict, time};
 use dynamo_udp::journal::replay::{Mismatch, Step};
 use dynamo_udp::journal::run::{Event, Skipped};
 use dynamo_udp::journal::words;

@@ -8,14 +8,13 @@ use crate::report::tally::Tally;
 use crate::verify::columns::paragraph;
 use crate::verify::is_interrupted;
 use clap::Args;
-use dynamo_models::check::internal::{is_stuck_within_bound, open_gaps};
-use dynamo_models::check::{Gap, Outcome, Report, Status, Verdict};
+use dynamo_models::check::{Gap, Outcome, Report, Status};
 use dynamo_models::cluster_model::placements::has_changes;
 use dynamo_models::cluster_model::{Abstraction, ClusterModel};
-use dynamo_models::scenario::internal::{Down, is_calm, loses_a_zone, revalidate, together};
 use dynamo_models::scenario::{
-    Choice, Fault, FaultMode, Feature, MAX_BUDGET, Membership, Part, Problem, Scenario,
+    Choice, Fault, FaultSwitch, Feature, MAX_BUDGET, Membership, Part, Problem, Scenario,
 };
+use dynamo_models::scenario::{Down, is_calm, revalidate, together};
 use dynamo_protocol::names::unknown;
 use dynamo_protocol::words::listed;
 use std::str::FromStr;
@@ -47,7 +46,7 @@ enum Extra {
     Choice(Choice),
     Fault(Fault),
     Down,
-    Mode(FaultMode),
+    Switch(FaultSwitch),
     Confirmation,
 }
 
@@ -86,12 +85,12 @@ impl WithArg {
         scenario: &mut Scenario,
         asks_outcomes: bool,
     ) -> anyhow::Result<()> {
-        let asked = scenario.outcomes();
+        let asked = scenario.outcomes.clone();
         for part in &self.without {
             *scenario = scenario.without(&[*part])?;
         }
         anyhow::ensure!(
-            !asks_outcomes || scenario.outcomes() == asked,
+            !asks_outcomes || scenario.outcomes == asked,
             "--without renumbers the requests of [outcomes]: edit the file, or add --property or --outcomes"
         );
         Ok(())
@@ -106,8 +105,7 @@ impl WithArg {
         };
         let added = listed(self.with.iter().map(words), " and ");
 
-        let broken =
-            report.judgements.iter().filter(|it| matches!(it.verdict, Verdict::Refuted(_))).count();
+        let broken = report.properties().iter().filter(|it| it.status == Status::Refuted).count();
         // Blame the addition only if the file expects every refuted property to hold. Any other
         // property may be refuted without the addition too, so then just count the verdicts.
         if tally.refuted + tally.on_purpose > 0 || broken != tally.different {
@@ -143,7 +141,7 @@ impl Extra {
             Extra::Choice(choice) => choice.to_string(),
             Extra::Fault(fault) => fault.name().into(),
             Extra::Down => "down".into(),
-            Extra::Mode(mode) => mode.name().into(),
+            Extra::Switch(switch) => switch.key.into(),
             Extra::Confirmation => "confirmation".into(),
         }
     }
@@ -161,7 +159,7 @@ impl Extra {
                 faults.total = faults.total.map(|total| total + 1);
             }
             Extra::Down => Down::add_one(scenario)?,
-            Extra::Mode(mode) => faults.turn_on(mode),
+            Extra::Switch(switch) => switch.set(faults, true),
             Extra::Confirmation => {
                 let (founders, operators, gossips) =
                     (scenario.cluster.nodes, Vec::new(), Vec::new());
@@ -180,7 +178,7 @@ impl Extra {
             Gap::Heartbeats => first(Fault::Suspicion),
             Gap::LateMessages => first(Fault::Timeout),
             Gap::Repeats => first(Fault::Duplicate),
-            Gap::DiskCheck => Some(Extra::Mode(FaultMode::DiskCheck)),
+            Gap::DiskCheck => Some(Extra::Switch(FaultSwitch::DISK_CHECK)),
             Gap::Confirmation => Some(Extra::Confirmation),
             _ => None,
         }
@@ -197,13 +195,13 @@ impl FromStr for Extra {
         if let Ok(Part::Fault(fault)) = text.parse() {
             return Ok(Extra::Fault(fault));
         }
-        if dynamo_protocol::internal::plain(text) == "restored-disks" {
+        if dynamo_protocol::names::plain(text) == "restored-disks" {
             return Ok(Extra::Choice(Choice::new("restored-disks", "on")));
         }
         let faults = Fault::ALL.iter().copied().map(Extra::Fault);
-        let modes = FaultMode::ALL.iter().copied().map(Extra::Mode);
-        let all = faults.chain(modes).chain([Extra::Down, Extra::Confirmation]);
-        let known = all.clone().find(|it| it.name() == dynamo_protocol::internal::plain(text));
+        let switches = FaultSwitch::ALL.iter().copied().map(Extra::Switch);
+        let all = faults.chain(switches).chain([Extra::Down, Extra::Confirmation]);
+        let known = all.clone().find(|it| it.name() == dynamo_protocol::names::plain(text));
         let names = Vec::from_iter(all.map(|it| it.name()));
         known
             .ok_or_else(|| unknown("part", text, &Vec::from_iter(names.iter().map(String::as_str))))
@@ -231,7 +229,7 @@ pub(super) fn text(args: &CheckArgs, report: &Report, has_run: bool) -> Option<S
     let (is_calm, is_from_flags) = (is_calm(&scenario.faults), args.paths.is_empty());
     // The actor encoding cannot use the abstraction, so one more fault always makes its search too
     // large. Add a bound on delays to the suggestion, unless the search is already bounded.
-    let is_endless = args.search.has_actors() && scenario.delays().is_none() && !args.quick;
+    let is_endless = args.search.has_actors() && scenario.search.delays.is_none() && !args.quick;
     let bound = if is_endless { " --delays 1" } else { "" };
     let wider = |extra: Extra| {
         let mut wider = scenario.clone();
@@ -247,14 +245,15 @@ pub(super) fn text(args: &CheckArgs, report: &Report, has_run: bool) -> Option<S
             .map(|fault| commands::this_and(&format!("--faults {fault}{bound}")))
             .into(),
         (true, false) => Vec::from_iter(wider(Extra::Fault(Fault::Crash))),
-        (false, _) => open_gaps(report).filter_map(|it| wider(Extra::of(it, scenario)?)).collect(),
+        (false, _) => report.open_gaps().filter_map(|it| wider(Extra::of(it, scenario)?)).collect(),
     };
     let print = (is_from_flags && !args.outcomes).then(|| commands::this_and("--print > my.toml"));
     lines.truncate(if args.verbose { MAX_NEXT - print.iter().len() } else { 1 });
     lines.extend(print);
     // Do not suggest `--why` if the file expects a property to be refuted. Such a scenario
     // demonstrates a known cause, so the user needs no remedy.
-    let is_on_purpose = report.judgements.iter().fold(Tally::default(), Tally::with).on_purpose > 0;
+    let is_on_purpose =
+        report.properties().iter().fold(Tally::default(), Tally::with).on_purpose > 0;
     if !args.outcomes && args.shard.is_none() && !is_on_purpose {
         lines.push(commands::by_default_and("--why"));
     }
@@ -276,7 +275,7 @@ fn narrowing(scenario: &Scenario, needs_bound: bool) -> (String, String) {
     if has_placements && !scenario.pins_keys() && !is_calm(&scenario.faults) {
         ways.push((" --with keys=pinned", "one placement"));
     }
-    if scenario.delays().map_or(needs_bound || !has_free_contacts, |delays| delays > 1) {
+    if scenario.search.delays.map_or(needs_bound || !has_free_contacts, |delays| delays > 1) {
         ways.push((" --delays 1", "up to 1 delay"));
     }
     (ways.iter().map(|way| way.0).collect(), listed(ways.iter().map(|way| way.1), " and "))
@@ -289,11 +288,11 @@ fn to_an_end(args: &CheckArgs, report: &Report) -> Vec<String> {
         )];
     }
     let mut ways = Vec::new();
-    if loses_a_zone(&report.model.scenario().faults) {
+    if report.model.scenario().faults.lost_zone.is_some() {
         let text = "Whether writes survive a lost zone is decided much faster by the property durable-f, without zone-loss.";
         ways.push(paragraph("", text));
     }
-    if is_stuck_within_bound(report) {
+    if report.is_stuck_within_bound() {
         return ways;
     }
     let (flags, runs) = narrowing(report.model.scenario(), true);

@@ -5,11 +5,11 @@ use super::{CheckArgs, advice, commands, delays, details, limits, outcomes};
 use crate::report::suite::{Checked, Named, names};
 use crate::report::tally::Tally;
 use crate::verify::columns::{hanging, paragraph};
-use dynamo_models::check::internal::{Conclusion, conclusions, method_line, placements, remarks};
+use dynamo_models::check::{Conclusion, method_line, placements, remarks};
 use dynamo_models::check::{Outcome, Report, with_delays};
-use dynamo_models::cluster_model::internal::uncompared;
-use dynamo_models::scenario::internal::{UNTITLED, is_calm};
+use dynamo_models::cluster_model::uncompared;
 use dynamo_models::scenario::{Property, Scenario};
+use dynamo_models::scenario::{UNTITLED, is_calm};
 use dynamo_models::search::Stopped;
 use dynamo_models::trace::text;
 use std::time::Duration;
@@ -17,7 +17,7 @@ use std::time::Duration;
 pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> String {
     let (named, report) = checked;
     let scenario = report.model.scenario();
-    let mut all = conclusions(report);
+    let mut all = report.conclusions();
     all.sort_by_key(|it| {
         (it.outcome != Outcome::Different, it.property().is_some() && it.run.is_none())
     });
@@ -32,7 +32,7 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
     lines.extend(delays::legend(&all));
     lines.extend(details::unjudged(args, scenario));
     lines.extend((!report.outcomes().is_empty()).then(|| outcomes::requests(scenario)));
-    lines.extend(report.judgements.is_empty().then(|| paragraph("", &method_line(report))));
+    lines.extend(report.properties().is_empty().then(|| paragraph("", &method_line(report))));
     lines.push(limits::text(args, report));
     let run = all.iter().find_map(|it| way_to_see(args, named, it));
     let next = advice::text(args, report, run.is_some());
@@ -55,7 +55,7 @@ pub(super) fn reservations(report: &Report, shown: &[Conclusion]) -> Vec<String>
 /// Returns the first paragraph of the result. It counts the verdicts on properties, names the limit
 /// that stopped the search if one did, and says which search method was used.
 fn headline(args: &CheckArgs, report: &Report) -> Option<String> {
-    let tally = report.judgements.iter().fold(Tally::default(), Tally::with);
+    let tally = report.properties().iter().fold(Tally::default(), Tally::with);
     let mut sentences = Vec::new();
     if tally.all() > 0 {
         sentences.push(match (tally.different, tally.inconclusive) {
@@ -151,7 +151,7 @@ pub(super) fn way_to_see(args: &CheckArgs, named: &Named, one: &Conclusion) -> O
 /// `reaches` requires but which occur in no run. Returns `None` if all occur.
 pub(super) fn unreached(report: &Report) -> Option<String> {
     let unreached = names(report.unreached());
-    let bound = report.model.scenario().delays().map(|it| format!(", {}", with_delays(it)));
+    let bound = report.model.scenario().search.delays.map(|it| format!(", {}", with_delays(it)));
     let bound = bound.unwrap_or_default();
     let text =
         format!("{unreached}{bound}. The scenario demands it; without it, what holds says little.");

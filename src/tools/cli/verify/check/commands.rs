@@ -2,8 +2,8 @@
 
 use super::CheckArgs;
 use crate::report::suite::Named;
-use dynamo_models::check::internal::Conclusion;
-use dynamo_models::scenario::internal::is_calm;
+use dynamo_models::check::Conclusion;
+use dynamo_models::scenario::is_calm;
 use dynamo_models::scenario::{Choice, Property, Scenario};
 use dynamo_models::why::Reason;
 
@@ -43,14 +43,14 @@ pub(super) fn quick(args: &CheckArgs) -> Option<String> {
 /// Returns `None` for the default encoding, for verbs other than `check`, and if this check already
 /// has a bound on delays and a timeout.
 pub(super) fn smaller_for_actors(args: &CheckArgs, scenario: &Scenario) -> Option<String> {
-    let is_bounded = scenario.delays().is_some() && args.timeout.is_some();
+    let is_bounded = scenario.search.delays.is_some() && args.timeout.is_some();
     if !args.search.has_actors() || args.is_for_another_verb || is_bounded {
         return None;
     }
     let (cluster, requests) = (&scenario.cluster, scenario.clients.iter().flatten().count());
     let is_busy = requests > if is_calm(&scenario.faults) { 4 } else { 2 };
     let is_small = !is_busy && cluster.nodes <= 3 && scenario.membership.is_none();
-    let delays = if is_small && scenario.delays().is_none() { 2 } else { 1 };
+    let delays = if is_small && scenario.search.delays.is_none() { 2 } else { 1 };
     let mut replaced = [&OTHER_SEARCH[..], &["--timeout", "--max-states", "--delays"]].concat();
     let mut options = format!("--delays {delays} --timeout 25s");
     let only_owners = Choice::new("nodes", cluster.n);

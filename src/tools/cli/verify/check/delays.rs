@@ -1,9 +1,9 @@
 //! The flag `--delays`, and the results of the searches with a bound on delays.
 
 use clap::Args;
-use dynamo_models::check::internal::Conclusion;
-use dynamo_models::check::{Cleared, Report, Runs};
-use dynamo_models::scenario::{Property, Scenario};
+use dynamo_models::check::Conclusion;
+use dynamo_models::check::{Cleared, Finding, Runs};
+use dynamo_models::scenario::Scenario;
 use serde_json::{Value, json};
 
 #[derive(Args, Clone, Copy, Default)]
@@ -31,8 +31,8 @@ pub(super) fn legend(all: &[Conclusion]) -> Option<String> {
 
 /// Adds the fields `delays` and `placements` to a property's JSON object. They say up to how many
 /// delays no violation was found, overall and for each choice of the keys' owners. Adds nothing if
-/// the report has no such bounds.
-pub(super) fn add_json(object: &mut Value, report: &Report, property: Property) {
+/// the finding has no such bounds.
+pub(super) fn add_json(object: &mut Value, finding: &Finding) {
     let placement = |it: &Cleared| {
         json!({
             "placement": it.placement,
@@ -41,9 +41,9 @@ pub(super) fn add_json(object: &mut Value, report: &Report, property: Property) 
             "complete": it.runs == Runs::All,
         })
     };
-    let cleared = report.cleared(property);
+    let cleared = finding.cleared();
     if !cleared.is_empty() {
-        object["delays"] = report.delays(property).into();
+        object["delays"] = finding.delays().into();
         object["placements"] = cleared.iter().map(placement).collect();
     }
 }

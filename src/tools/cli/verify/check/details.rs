@@ -6,8 +6,8 @@ use super::{CheckArgs, commands};
 use crate::report::suite::Checked;
 use crate::report::tally::effort;
 use crate::verify::columns::paragraph;
+use dynamo_models::check::Conclusion;
 use dynamo_models::check::Method;
-use dynamo_models::check::internal::Conclusion;
 use dynamo_models::scenario::Scenario;
 use std::time::Duration;
 
@@ -28,11 +28,9 @@ pub(super) fn paragraphs(
 }
 
 fn verdict(args: &CheckArgs, (named, report): &Checked, one: &Conclusion) -> String {
-    let line = report.outcomes().iter().find(|it| it.claim.name == one.name);
-    let method = match one.property() {
-        Some(property) => report.method(property),
-        None => line.and_then(|it| it.search.method()),
-    };
+    let mut asked = report.properties().iter().chain(report.outcomes());
+    let method =
+        asked.find(|finding| finding.name == one.name).and_then(|finding| finding.method());
     let how = method.map_or(String::new(), |it| format!(", {}", place(it)));
     let mut lines = vec![paragraph("  ", &format!("{one}{how}"))];
     lines.extend(one.property().map(|it| paragraph("    ", it.meaning())));
@@ -46,9 +44,9 @@ fn verdict(args: &CheckArgs, (named, report): &Checked, one: &Conclusion) -> Str
 
 fn methods(args: &CheckArgs, checked @ (_, report): &Checked, elapsed: Duration) -> Vec<String> {
     let (scenario, mut parts) = (report.model.scenario(), Vec::new());
-    let why = report.no_abstraction.as_ref().filter(|_| args.verbose);
+    let why = report.no_abstraction().filter(|_| args.verbose);
     parts.extend(why.map(|why| format!("The abstraction could not decide everything: {why}.")));
-    let asked = Vec::from_iter(report.judgements.iter().map(|one| one.property));
+    let asked = Vec::from_iter(report.properties().iter().filter_map(|one| one.property()));
     parts.extend(args.search.of(scenario).about_actors(&asked, args.verbose));
     if args.verbose {
         parts.push(effort(std::slice::from_ref(checked), Some(elapsed)));

@@ -1,7 +1,7 @@
 //! The flags `--encoding` and `--engine`, which choose the model and the search algorithm.
 
 use clap::{Args, ValueEnum};
-use dynamo_models::check::{self, Check, Gap, Method, Options, Report};
+use dynamo_models::check::{self, Check, Gap, Method, Report};
 use dynamo_models::scenario::{Property, Scenario};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -84,7 +84,7 @@ impl EngineArgs {
     /// chosen engine if the scenario bounds the delays or lists no properties.
     pub(super) fn of(self, scenario: &Scenario) -> EngineArgs {
         let is_replaced = self.encoding == Encoding::Cluster
-            && (scenario.delays().is_some() || scenario.expect.is_empty());
+            && (scenario.search.delays.is_some() || scenario.expect.is_empty());
         if is_replaced { EngineArgs::default() } else { self }
     }
 
@@ -97,11 +97,11 @@ impl EngineArgs {
     ) -> Option<String> {
         let is_cluster = self.encoding == Encoding::Cluster;
         let parts = scenarios.into_iter().filter(|_| !self.is_usual()).flat_map(|it| {
-            let is_bounded = is_cluster && it.delays().is_some();
+            let is_bounded = is_cluster && it.search.delays.is_some();
             let has_heartbeats = Gap::of(it).any(|gap| gap == Gap::Heartbeats);
             [
                 is_bounded.then_some("a bound on delays"),
-                (is_cluster && !it.outcomes().is_empty()).then_some("outcomes"),
+                (is_cluster && !it.outcomes.is_empty()).then_some("outcomes"),
                 (has_heartbeats && !is_bounded && is_verbose).then_some("missed heartbeats"),
             ]
         });
@@ -166,14 +166,10 @@ impl EngineArgs {
 
     /// Creates the check of `scenario` with this encoding and engine. If a search runs out of
     /// memory, it restarts on disk in the system's temporary folder.
-    pub(in crate::verify) fn check<'a>(
-        self,
-        scenario: &'a Scenario,
-        options: &Options,
-    ) -> Check<'a> {
+    pub(in crate::verify) fn check<'a>(self, scenario: &'a Scenario) -> Check<'a> {
         static OVERFLOW: LazyLock<PathBuf> = LazyLock::new(std::env::temp_dir);
         let check =
             Check::new(scenario).encoding(self.encoding.into()).engine(self.engine().into());
-        check.options(options).overflow(&OVERFLOW)
+        check.overflow(&OVERFLOW)
     }
 }

@@ -7,8 +7,8 @@ use crate::verify::colour::say_findings;
 use crate::verify::columns::paragraph;
 use crate::verify::{is_interrupted, judged, say};
 use dynamo_models::analyses::generator::Sample;
-use dynamo_models::analyses::generator::internal::{Draw, Tested, draws};
-use dynamo_models::check::{Report, Verdict};
+use dynamo_models::analyses::generator::draws::{Draw, Tested, draws};
+use dynamo_models::check::{Report, Status};
 use dynamo_models::cluster_model::numbers::grouped;
 use dynamo_models::search::Threads;
 use dynamo_models::trace::{Trace, TraceFile, text};
@@ -126,12 +126,11 @@ impl Tried {
             let stuck = || self.stuck.as_ref().map(StuckSetup::text);
             return self.stall.as_ref().map(Stall::text).or_else(stuck);
         };
-        let judgement = report.judgements.first()?;
-        let Verdict::Refuted(actions) = &judgement.verdict else { return None };
-        let trace = Trace::new(&report.model, Some(judgement.property), actions);
+        let finding = report.properties().first()?;
+        let trace = Trace::new(&report.model, finding.property(), &finding.actions()?);
         Some(format!(
             "NOT AS EXPECTED in {name}: {} is refuted, although the settings guarantee it.\n\n{}\nThe scenario:\n\n{}",
-            judgement.property,
+            finding.name,
             text::text(&trace),
             report.model.scenario().to_bare_toml()
         ))

@@ -4,8 +4,8 @@ use super::engine::{EngineArgs, name as name_of};
 use crate::report::coverage;
 use crate::report::tally::Tally;
 use crate::verify::columns::paragraph;
-use dynamo_models::check::internal::{Conclusion, assumptions_of, conclusion_on, gaps_of};
-use dynamo_models::check::{Gap, Judgement, Method, NEVER_COVERED, Outcome, Report, Verdict};
+use dynamo_models::check::Conclusion;
+use dynamo_models::check::{Finding, Gap, Method, NEVER_COVERED, Outcome, Report, Status};
 use dynamo_models::cluster_model::Action;
 use dynamo_models::cluster_model::numbers::grouped;
 use dynamo_models::scenario::{Mechanism, Property};
@@ -21,31 +21,26 @@ fn counterexample(report: &Report, property: Property, actions: &[Action]) -> Va
 
 /// Adds the details of a verdict to its JSON `object`: the cause of a counterexample, the caveats
 /// of a `holds`, a theorem that applies, and the searched bounds on delays.
-pub(super) fn add_conclusion(
-    object: &mut Value,
-    report: &Report,
-    judgement: &Judgement,
-    one: &Conclusion,
-) {
+pub(super) fn add_conclusion(object: &mut Value, finding: &Finding, one: &Conclusion) {
     if let Some(explanation) = one.explanation() {
         object["cause"] = explanation.json();
     }
-    if judgement.verdict == Verdict::Holds {
-        let scenario = report.model.scenario();
+    if finding.status.has_no_run() {
+        let scenario = finding.scenario();
         let gap = |it: Gap| {
             json!({
                 "name": it.name(),
                 "what": it.what(),
                 "setting": it.setting(scenario),
-                "delays": report.delays_in(it, judgement.property),
+                "delays": finding.delays_in(it),
             })
         };
         object["empty"] = one.empty.clone().into();
         object["reservation"] = one.reservation().into();
         object["all-placements"] = one.placement.is_none().into();
         object["placement-caveat"] = one.placement.clone().into();
-        let mut gaps = Vec::from_iter(gaps_of(report, judgement.property).map(gap));
-        for one in assumptions_of(report, judgement.property) {
+        let mut gaps = Vec::from_iter(finding.gaps().map(gap));
+        for one in finding.assumptions() {
             gaps.push(json!({ "name": one.name, "what": one.what, "setting": one.setting, "delays": null }));
         }
         object["not-covered"] = gaps.into();
@@ -53,31 +48,31 @@ pub(super) fn add_conclusion(
     if let Some(theorem) = one.theorem {
         object["theorem"] = json!({ "names": theorem.names, "steps": theorem.steps });
     }
-    super::delays::add_json(object, report, judgement.property);
+    super::delays::add_json(object, finding);
 }
 
 pub(super) fn of(name: &str, report: &Report, search: EngineArgs) -> Value {
-    let property = |judgement: &Judgement| {
+    let property = |finding: &Finding| {
         let mut object = json!({
-            "name": judgement.property.name(),
-            "verdict": judgement.verdict.name(),
-            "expected": judgement.expected.map(|expected| expected.name()),
-            "method": report.method(judgement.property).map(Method::name),
+            "name": finding.name,
+            "verdict": finding.word(),
+            "expected": finding.expected().map(Status::name),
+            "method": finding.method().map(Method::name),
         });
-        add_conclusion(&mut object, report, judgement, &conclusion_on(report, judgement));
-        if let Verdict::Refuted(trace) = &judgement.verdict {
-            object["steps"] = trace.len().into();
-            object["counterexample"] = counterexample(report, judgement.property, trace);
-            if let Some(placement) = report.model_of(judgement.property).placement() {
+        add_conclusion(&mut object, finding, &report.conclusion(finding));
+        if let (Some(property), Some(actions)) = (finding.property(), finding.actions()) {
+            object["steps"] = actions.len().into();
+            object["counterexample"] = counterexample(report, property, &actions);
+            if let Some(placement) = report.model_of(property).placement() {
                 object["placement"] = placement.into();
             }
-            object["shortest"] = search.is_shortest(report, judgement.property).into();
+            object["shortest"] = search.is_shortest(report, property).into();
         }
         object
     };
     let scenario = report.model.scenario();
     let unasked = scenario.expect.iter().filter(|(property, _)| !search.can_judge(*property));
-    let progress = report.main.as_ref().map(|pass| pass.progress).unwrap_or_default();
+    let progress = report.main().map(|pass| pass.progress).unwrap_or_default();
     json!({
         "scenario": name,
         "engine": name_of(search.engine()),
@@ -90,10 +85,10 @@ pub(super) fn of(name: &str, report: &Report, search: EngineArgs) -> Value {
         "limited-by": report.limited_by(),
         "seconds": report.elapsed().as_secs_f64(),
         "exchanged-bytes": report.passes().map(|pass| pass.progress.exchanged_bytes).sum::<u64>(),
-        "no-abstraction": report.no_abstraction,
+        "no-abstraction": report.no_abstraction(),
         "refinement": report.refinement().to_string(),
         "bounds": report.bounds(),
-        "remarks": dynamo_models::scenario::internal::remarks(scenario),
+        "remarks": dynamo_models::scenario::remarks(scenario),
         "fairness": report.fairness(),
         "never-happens": report.never_happens(),
         "excluded": report.excluded(),
@@ -105,12 +100,12 @@ pub(super) fn of(name: &str, report: &Report, search: EngineArgs) -> Value {
         "not-asked-of-engine": unasked.map(|(property, _)| property.name()).collect::<Vec<_>>(),
         "searches": super::searches::json(report),
         "outcomes": super::outcomes::json(report),
-        "properties": report.judgements.iter().map(property).collect::<Vec<_>>(),
+        "properties": report.properties().iter().map(property).collect::<Vec<_>>(),
     })
 }
 
-/// Returns the JSON field `smaller`, which exists for compatibility with earlier releases. Its two
-/// lists are always empty, because a check does not search smaller variants of a scenario.
+/// Returns the JSON field `smaller`, which says how far an inconclusive check came. Its two lists
+/// are always empty, because a check does not search smaller variants of a scenario.
 pub(super) fn smaller(report: &Report) -> Value {
     let searched =
         report.extent().map(|(depth, steps)| json!({ "depth": depth, "random-steps": steps }));
@@ -123,10 +118,16 @@ pub(in crate::verify) fn merged(objects: &[Value], is_whole: bool) -> String {
     let (mut tally, mut surprises) = (Tally::default(), String::new());
     for object in objects {
         let list = |key: &str| object[key].as_array().cloned().unwrap_or_default();
-        let judgements: Vec<Judgement> = list("properties").iter().filter_map(judgement).collect();
-        tally = judgements.iter().fold(tally, Tally::with);
-        let odd = judgements.iter().filter(|one| one.outcome() != Outcome::AsExpected);
-        let odd = odd.map(|one| format!("{}: {}", one.property, one.verdict.name()));
+        let mut odd = Vec::new();
+        for property in list("properties") {
+            let Some(verdict) = status(&property["verdict"]) else { continue };
+            let expected = status(&property["expected"]);
+            tally = tally.counting(verdict, expected);
+            if verdict.compared_with(expected) != Outcome::AsExpected {
+                let name = crate::visible(property["name"].as_str().unwrap_or_default());
+                odd.push(format!("{name}: {}", verdict.name()));
+            }
+        }
         let unreached = list("unreached").into_iter().map(|name| format!("{name} is not reached"));
         let outcomes = list("outcomes").into_iter().filter(|it| {
             it["verdict"] == "inconclusive"
@@ -134,7 +135,7 @@ pub(in crate::verify) fn merged(objects: &[Value], is_whole: bool) -> String {
         });
         let outcomes = outcomes.map(|it| format!("{}: {}", it["name"], it["verdict"]));
         let setup = object.get("impossible-setup").map(|_| "its setup is impossible".into());
-        let odd: Vec<String> = odd.chain(unreached).chain(outcomes).chain(setup).collect();
+        odd.extend(unreached.chain(outcomes).chain(setup));
         if !odd.is_empty() {
             let name = crate::visible(object["scenario"].as_str().unwrap_or_default());
             surprises += &(paragraph(&format!("{name}: "), &odd.join(", ")) + "\n");
@@ -154,12 +155,9 @@ pub(in crate::verify) fn merged(objects: &[Value], is_whole: bool) -> String {
     format!("{headline} {}.\n{surprises}\n{}\n", tally.sentence(), paragraph("", &effort))
 }
 
-/// Parses one property's verdict from JSON. The counterexample is not parsed.
-fn judgement(object: &Value) -> Option<Judgement> {
-    let verdicts = [Verdict::Holds, Verdict::Refuted(Vec::new()), Verdict::Inconclusive];
-    Some(Judgement {
-        property: object["name"].as_str()?.parse().ok()?,
-        verdict: verdicts.into_iter().find(|verdict| object["verdict"] == verdict.name())?,
-        expected: object["expected"].as_str().and_then(|expected| expected.parse().ok()),
-    })
+/// Parses the verdict on a property from JSON.
+fn status(word: &Value) -> Option<Status> {
+    [Status::Holds, Status::Refuted, Status::Inconclusive]
+        .into_iter()
+        .find(|status| word == status.name())
 }

@@ -4,12 +4,10 @@
 use super::CheckArgs;
 use crate::report::suite::names;
 use crate::verify::columns::{hanging, paragraph};
-use dynamo_models::check::internal::{
-    Label, brief_bounds, brief_gaps, has_sought_all_witnesses, header_rows, settings_line,
-};
-use dynamo_models::check::{Report, Verdict};
-use dynamo_models::cluster_model::internal::waits_for_a_change;
-use dynamo_models::scenario::internal::has_lasting_faults;
+use dynamo_models::check::{Label, settings_line};
+use dynamo_models::check::{Report, Status};
+use dynamo_models::cluster_model::waits_for_a_change;
+use dynamo_models::scenario::has_lasting_faults;
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::Progress;
 
@@ -19,9 +17,9 @@ pub(super) fn text(args: &CheckArgs, report: &Report) -> String {
 
 fn brief(args: &CheckArgs, report: &Report) -> String {
     let scenario = report.model.scenario();
-    let mut text = format!("Checked only: {}; {}.", settings_line(scenario), brief_bounds(report));
+    let mut text = format!("Checked only: {}; {}.", settings_line(scenario), report.brief_bounds());
     if args.paths.is_empty() {
-        let clients = header_rows(report).into_iter().filter(|(label, _)| *label == Label::Client);
+        let clients = report.header_rows().into_iter().filter(|(label, _)| *label == Label::Client);
         text.extend(clients.map(|(_, steps)| format!(" {steps}.")));
         if args.question.property.is_empty() {
             text += " For two writers, add --property no-lost-write.";
@@ -30,10 +28,10 @@ fn brief(args: &CheckArgs, report: &Report) -> String {
     if scenario.levels().next().is_some() && report.outcomes().is_empty() {
         text += " Requests set their own R or W.";
     }
-    if scenario.delays().is_some() {
+    if scenario.search.delays.is_some() {
         text += " A delay is a late message or timer.";
     }
-    if let Some(gaps) = brief_gaps(report) {
+    if let Some(gaps) = report.brief_gaps() {
         text += &format!(" {gaps}");
     }
     let mut lines = vec![hanging("", &text)];
@@ -49,7 +47,7 @@ fn brief(args: &CheckArgs, report: &Report) -> String {
 /// Formats the rows of the report's header, which describes the scenario. Returns only the rows
 /// whose label `is_shown` accepts.
 fn rows(report: &Report, is_shown: impl Fn(Label) -> bool) -> Vec<String> {
-    let shown = header_rows(report).into_iter().filter(|(label, _)| is_shown(*label));
+    let shown = report.header_rows().into_iter().filter(|(label, _)| is_shown(*label));
     shown.map(|(label, text)| paragraph(&format!("  {:10}", label.name()), &text)).collect()
 }
 
@@ -72,8 +70,9 @@ fn whole(args: &CheckArgs, report: &Report) -> String {
 
 pub(super) fn never_happens(report: &Report) -> Option<String> {
     let lines = Vec::from_iter(report.never_happens().iter().map(|it| paragraph("  ", it)));
-    let holds = report.judgements.iter().any(|it| it.verdict == Verdict::Holds);
-    let what = match (has_sought_all_witnesses(report), holds) {
+    let holds =
+        report.findings().any(|finding| finding.line().is_none() && finding.status.has_no_run());
+    let what = match (report.has_sought_all_witnesses(), holds) {
         (true, true) => "NEVER HAPPENS, so what holds is empty",
         (true, false) => "NEVER HAPPENS",
         (false, true) => "MAY NEVER HAPPEN, so what holds may be empty",
@@ -96,7 +95,7 @@ fn waiting(scenario: &Scenario) -> Option<String> {
 /// tolerate. Returns `None` if no checked property depends on `f`.
 fn tolerance(report: &Report) -> Option<String> {
     let counted = [Property::DurableF, Property::AvailableWrites, Property::AvailableReads];
-    report.judgements.iter().find(|judgement| counted.contains(&judgement.property))?;
+    counted.iter().find_map(|property| report.property(*property))?;
     let Scenario { f, placement, .. } = report.model.scenario();
     let (disks, nodes) =
         if placement.zones.is_empty() { ("disks", "nodes") } else { ("zones", "zones") };
@@ -107,9 +106,11 @@ fn tolerance(report: &Report) -> Option<String> {
 /// states have a stored write. If none has, replicas agree only when empty, and `converges` holds
 /// trivially.
 fn agreement(report: &Report) -> Option<String> {
-    let is_asked = report.judgements.iter().any(|one| one.property.is_about_convergence());
-    let Progress { agreed, agreed_on_something, .. } =
-        report.main.as_ref().filter(|_| is_asked)?.progress;
+    let is_asked = report
+        .properties()
+        .iter()
+        .any(|one| one.property().is_some_and(Property::is_about_convergence));
+    let Progress { agreed, agreed_on_something, .. } = report.main().filter(|_| is_asked)?.progress;
     Some(format!(
         "  replicas  all agree in {agreed} states, in {agreed_on_something} of them on a write"
     ))

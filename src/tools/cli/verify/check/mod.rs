@@ -42,9 +42,7 @@ use crate::report::coverage;
 use crate::report::suite::{Checked, FOLDER, Named};
 use anyhow::Context as _;
 use clap::Args;
-use dynamo_models::check::internal::{as_test, with_other_owners};
-use dynamo_models::check::{Check, Options, Outcome, Report};
-use dynamo_models::scenario::internal::ask_openly;
+use dynamo_models::check::{Check, Outcome, Report};
 use dynamo_models::scenario::{Scenario, Switch, Tier};
 use dynamo_models::search::{Limits, ProcessMemory};
 use dynamo_simulator::Shard;
@@ -170,7 +168,7 @@ pub(crate) fn run(mut args: CheckArgs) -> anyhow::Result<ExitCode> {
     if args.question.print {
         args.paths = args.question.file_to_print(&args.paths)?;
         for Named { mut scenario, .. } in args.scenarios()? {
-            ask_openly(&mut scenario);
+            scenario.ask_openly();
             say(scenario.to_toml())?;
         }
         return Ok(ExitCode::SUCCESS);
@@ -187,7 +185,7 @@ pub(crate) fn run(mut args: CheckArgs) -> anyhow::Result<ExitCode> {
 type OnReport<'a> = dyn FnMut(&Named, &Report) -> anyhow::Result<()> + Send + 'a;
 
 pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
-    let how = format!("{:?} {:?}", args.search, args.options().reductions);
+    let how = format!("{:?} {:?}", args.search, args.reductions.unwrap_or(Switch::On));
     let name = |named: &Named| format!("{} {} {how}", named.name, named.scenario.content_hash());
     let share = shards::share(args.scenarios()?, args.shard, name);
     let (parts, scenarios): (Vec<_>, Vec<_>) = share.into_iter().unzip();
@@ -263,7 +261,9 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
 fn exit_code(reports: &[Checked], asked: usize, tried: Option<Tried>) -> ExitCode {
     let worst = reports.iter().map(|(_, report)| report.outcome()).max();
     let is_whole = reports.len() == asked
-        && reports.iter().any(|(_, report)| report.judgements.len() + report.outcomes().len() > 0)
+        && reports
+            .iter()
+            .any(|(_, report)| report.properties().len() + report.outcomes().len() > 0)
         && tried.as_ref().is_none_or(|tried| tried.is_whole)
         && worst == Some(Outcome::AsExpected);
     let is_refuted = tried.is_some_and(|tried| tried.is_refuted());
@@ -304,17 +304,22 @@ impl CheckArgs {
             return check;
         }
         if named.scenario.tier == Tier::Default && !self.question.with.adds() {
-            check = as_test(check);
+            check = check.testing_the_protocol();
         }
         // Try other owners of the key only if the user asked for a single scenario, to save time. A
         // shard may get a single scenario by chance, but must give the same results as the
         // unsharded check.
-        with_other_owners(check, scenarios == 1 && self.shard.is_none())
+        check.with_other_owners(scenarios == 1 && self.shard.is_none())
     }
 
-    fn options(&self) -> Options {
-        let reductions = self.reductions.unwrap_or(Switch::On);
-        Options { reductions, limits: self.limits(1, 1), checkpoints: self.checkpoint.clone() }
+    /// Gives `check` the reductions, the limits and the checkpoint folder of the flags.
+    fn configure<'a>(&self, check: Check<'a>) -> Check<'a> {
+        let check =
+            check.reductions(self.reductions.unwrap_or(Switch::On)).limits(self.limits(1, 1));
+        match &self.checkpoint {
+            Some(folder) => check.checkpoints(folder),
+            None => check,
+        }
     }
 
     /// Returns the limits for the search of one scenario. The search gets `1 / jobs` of the memory
@@ -370,7 +375,7 @@ impl CheckArgs {
         text.extend(self.about_memory(reports));
         if self.coverage {
             text += &coverage::text(reports);
-            if reports.iter().any(|(_, report)| report.omits_repair) {
+            if reports.iter().any(|(_, report)| report.omits_repair()) {
                 text += "These counts are of the whole model, as far as it was searched; --reductions off counts all.\n";
             }
         }

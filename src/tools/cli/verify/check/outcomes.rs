@@ -6,16 +6,14 @@ use super::{CheckArgs, Interim, advice, json, limits, status};
 use crate::report::suite::Named;
 use crate::verify::columns::paragraph;
 use crate::verify::{judged, say};
-use dynamo_models::check::internal::{Conclusion, conclusion_of_line, conclusion_of_list};
-use dynamo_models::check::{
-    Check, Method, Outcome, OutcomeSearch, OutcomeVerdict, Report, with_delays,
-};
-use dynamo_models::cluster_model::internal::waits_for_a_change;
+use dynamo_models::check::Conclusion;
+use dynamo_models::check::{Check, Finding, Method, Outcome, Report, with_delays};
 use dynamo_models::cluster_model::numbers::counted;
-use dynamo_models::scenario::internal::{
+use dynamo_models::cluster_model::waits_for_a_change;
+use dynamo_models::scenario::{Ending, Fault, Op, OutcomeClaim, Scenario};
+use dynamo_models::scenario::{
     MAX_OUTCOMES, NodeNumbers, OPEN, Task, lack_of_nodes, remarks, written,
 };
-use dynamo_models::scenario::{Ending, Fault, Op, Scenario};
 use dynamo_models::trace::TraceFile;
 use serde_json::{Value, json};
 use std::process::ExitCode;
@@ -28,27 +26,27 @@ pub(super) fn list(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     };
     let meters = Meters::new(1);
     let meter = meters.start(name);
-    let check = args.with_effort(Check::new(scenario)).options(&args.options());
+    let check = args.configure(args.with_effort(Check::new(scenario)));
     let check = check.progress(|it| meter.show(it));
     let list =
         status::during(check, Check::outcomes, args, (named, 1), &meters, &Interim::default())?;
     meter.finish();
     drop(meters);
     let (report, all) =
-        (&list.search.report, Vec::from_iter(list.outcomes.iter().map(ToString::to_string)));
-    let conclusion = conclusion_of_list(&list);
+        (&list.report, Vec::from_iter(list.outcomes.iter().map(ToString::to_string)));
+    let conclusion = report.conclusion(list.finding());
     if args.json {
         let mut object = json!({ "scenario": name, "title": scenario.title, "outcomes": all });
         object["complete"] = list.is_complete.into();
         object["limited-by"] = report.limited_by().into();
         object["bounds"] = report.bounds().into();
         object["never-happens"] = report.never_happens().into();
-        add_search(&mut object, &list.search, &conclusion);
+        add_search(&mut object, list.finding(), &conclusion);
         say(format_args!("{object}\n"))?;
         return Ok(judged(false, list.is_complete));
     }
     let bound =
-        scenario.delays().map_or(String::new(), |it| format!(" for runs {}", with_delays(it)));
+        scenario.search.delays.map_or(String::new(), |it| format!(" for runs {}", with_delays(it)));
     let bound = bound
         + if waits_for_a_change(scenario) {
             ", without runs in which a step never starts"
@@ -116,10 +114,8 @@ pub(super) fn requests(scenario: &Scenario) -> String {
 /// Returns a sentence that says how many of the verdicts on outcomes are unexpected, inconclusive
 /// or as expected. It counts only the worst kind that occurs. Returns `None` if there are no
 /// verdicts.
-pub(super) fn headline<'a>(
-    verdicts: impl Iterator<Item = &'a OutcomeVerdict> + Clone,
-) -> Option<String> {
-    let worst = verdicts.clone().map(OutcomeVerdict::outcome).max()?;
+pub(super) fn headline<'a>(verdicts: impl Iterator<Item = &'a Finding> + Clone) -> Option<String> {
+    let worst = verdicts.clone().map(Finding::outcome).max()?;
     let (count, all) =
         (verdicts.clone().filter(|it| it.outcome() == worst).count(), verdicts.count());
     let (all, are) = (counted(all, "outcome"), if count == 1 { "is" } else { "are" });
@@ -131,12 +127,12 @@ pub(super) fn headline<'a>(
 }
 
 pub(super) fn json(report: &Report) -> Value {
-    let object = |one: &OutcomeVerdict| {
-        let mut object = json!({ "name": one.claim.name, "verdict": one.name(), "expected": Some(one.claim.expected()).filter(|it| *it != OPEN) });
-        let conclusion = conclusion_of_line(one);
-        add_search(&mut object, &one.search, &conclusion);
+    let object = |one: &Finding| {
+        let mut object = json!({ "name": one.name, "verdict": one.word(), "expected": one.line().map(OutcomeClaim::expected).filter(|it| *it != OPEN) });
+        let conclusion = report.conclusion(one);
+        add_search(&mut object, one, &conclusion);
         object["larger"] = conclusion.larger.map(|it| it.to_string()).into();
-        if let Some(run) = &one.finding.trace {
+        if let Some(run) = &one.trace {
             object["run"] = serde_json::to_value(TraceFile::of(run)).unwrap_or_default();
             object["shortest"] = (!run.may_be_longer).into();
         }
@@ -145,7 +141,7 @@ pub(super) fn json(report: &Report) -> Value {
     report.outcomes().iter().map(object).collect()
 }
 
-fn add_search(object: &mut Value, search: &OutcomeSearch, conclusion: &Conclusion) {
-    object["method"] = search.method().map(Method::name).into();
-    json::add_conclusion(object, &search.report, &search.report.judgements[0], conclusion);
+fn add_search(object: &mut Value, finding: &Finding, conclusion: &Conclusion) {
+    object["method"] = finding.method().map(Method::name).into();
+    json::add_conclusion(object, finding, conclusion);
 }

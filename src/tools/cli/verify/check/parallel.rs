@@ -5,7 +5,7 @@ use super::setups::StuckSetup;
 use super::{CheckArgs, Interim, OnReport, status};
 use crate::report::suite::{Checked, Named};
 use crate::verify::{cores, is_interrupted, scenarios};
-use dynamo_models::check::{Check, Options};
+use dynamo_models::check::Check;
 use dynamo_models::search::{Progress, Threads};
 use std::num::NonZero;
 use std::sync::Mutex;
@@ -23,11 +23,8 @@ pub(in crate::verify) fn check_all<'a>(
     let threads = args.threads.unwrap_or_else(cores).get();
     let jobs = args.jobs.map_or(threads, usize::from).clamp(1, scenarios.len().max(1));
     let tell = Mutex::new(tell);
-    let how = |index: usize| {
-        // When fewer scenarios remain than can run in parallel, give each scenario more threads.
-        let limits = args.limits(jobs, jobs.min(scenarios.len() - index));
-        Options { limits, ..args.options() }
-    };
+    // When fewer scenarios remain than can run in parallel, give each scenario more threads.
+    let limits = |index: usize| args.limits(jobs, jobs.min(scenarios.len() - index));
     let meters = Meters::new(scenarios.len());
     let failed = AtomicBool::new(false);
     let check = |(index, named): (usize, &'a Named)| {
@@ -36,7 +33,8 @@ pub(in crate::verify) fn check_all<'a>(
         }
         let meter = meters.start(&named.name);
         let show = |progress: &Progress| meter.show(progress) && !failed.load(Ordering::Relaxed);
-        let check = args.with_effort(args.search.check(&named.scenario, &how(index)));
+        let check = args.configure(args.search.check(&named.scenario)).limits(limits(index));
+        let check = args.with_effort(check);
         let check = args.for_suite(check, named, scenarios.len());
         let which = (named, scenarios.len());
         let checked =

@@ -5,8 +5,8 @@ use crate::settings::SettingFlags;
 use crate::verify::members::{Members, ZonesArg};
 use crate::verify::scenarios;
 use clap::Args;
-use dynamo_models::scenario::internal::{Down, StandardScenario, refit, select_properties};
 use dynamo_models::scenario::{Choice, Fault, Faults, MAX_NODES, Problem, Property, Scenario};
+use dynamo_models::scenario::{Down, StandardScenario, refit, select_properties};
 use dynamo_protocol::ring::Member;
 use dynamo_protocol::settings::Settings;
 use dynamo_udp::config::NodeConfig;
@@ -86,7 +86,7 @@ pub(in crate::verify) fn faults(text: &str) -> Result<FaultFlags, Problem> {
     if !others.is_empty() {
         flags.budgets = others.join(",").parse()?;
     }
-    if !flags.zones_down.is_empty() && !Down::of(&flags.budgets).is_none() {
+    if !flags.zones_down.is_empty() && !flags.budgets.down.is_none() {
         return Err(Problem::new("down has both a zone and a number", "give one of the two"));
     }
     Ok(flags)

@@ -5,7 +5,7 @@
 use super::is_built_in;
 use crate::report::suite::Named;
 use crate::verify::columns::paragraph;
-use dynamo_models::check::internal::{Conclusion, placements, remarks};
+use dynamo_models::check::{Conclusion, placements, remarks};
 
 /// The verdicts on one scenario, split into those that the summary prints (`listed`) and those that
 /// it only counts (`others`).

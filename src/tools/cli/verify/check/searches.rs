@@ -3,7 +3,7 @@
 
 use crate::verify::columns::paragraph;
 use dynamo_models::check::Report;
-use dynamo_models::check::internal::{Searched, searches};
+use dynamo_models::check::Searched;
 use dynamo_models::cluster_model::numbers::grouped;
 use serde_json::{Value, json};
 
@@ -15,7 +15,7 @@ pub(super) fn text(report: &Report) -> String {
         "The searches, in their order:".into(),
         row(["search", "states", "probes", "seconds"], "end and result"),
     ];
-    for group in searches(report).chunk_by(|a, b| a.placement == b.placement) {
+    for group in report.searches().chunk_by(|a, b| a.placement == b.placement) {
         lines.extend(group[0].placement.iter().map(|it| paragraph("  for ", &format!("{it}:"))));
         for it in group {
             let search = it.delays.map_or(it.kind.into(), |delays| format!("{} {delays}", it.kind));
@@ -55,5 +55,5 @@ pub(super) fn json(report: &Report) -> Value {
             "cleared": it.cleared,
         })
     };
-    searches(report).iter().map(object).collect()
+    report.searches().iter().map(object).collect()
 }

@@ -9,7 +9,7 @@ use crate::verify::say;
 use crate::verify::shards::Part;
 use dynamo_models::check::{CheckError, Outcome};
 use dynamo_models::cluster_model::ModelError;
-use dynamo_models::cluster_model::internal::impossible_setup;
+use dynamo_models::cluster_model::impossible_setup;
 use dynamo_models::scenario::Scenario;
 use dynamo_models::trace::{Trace, TraceFile, text};
 use serde_json::{Value, json};

@@ -8,7 +8,7 @@ use super::{CheckArgs, Interim, commands};
 use crate::report::suite::Named;
 use crate::verify::columns::paragraph;
 use dynamo_models::check::Check;
-use dynamo_models::check::internal::{Known, with_status};
+use dynamo_models::check::Known;
 use dynamo_models::cluster_model::numbers::counted;
 use dynamo_models::scenario::Property;
 use std::collections::BTreeMap;
@@ -45,7 +45,7 @@ pub(super) fn during<'a, T: 'static>(
     }
     let (sender, updates) = channel();
     let mut next = Instant::now();
-    let check = with_status(check, move |known| {
+    let check = check.with_status(move |known| {
         let now = Instant::now();
         if now >= next {
             let all = known();
@@ -79,7 +79,7 @@ struct Status<'a> {
     told: Vec<String>,
     /// The progress of each property or outcome, by name. It is used to estimate the remaining
     /// time.
-    paces: BTreeMap<&'static str, Pace>,
+    paces: BTreeMap<String, Pace>,
 }
 
 impl Status<'_> {
@@ -103,7 +103,7 @@ impl Status<'_> {
             }
             let (elapsed, is_due) = (began.elapsed(), left(&all).is_zero());
             for one in &all {
-                self.paces.entry(one.name).or_default().note(one.finished, elapsed);
+                self.paces.entry(one.name.clone()).or_default().note(one.finished, elapsed);
             }
             if !is_due {
                 continue;
@@ -137,7 +137,7 @@ impl Status<'_> {
     fn estimate(&self, open: &[&Known], elapsed: Duration) -> Option<String> {
         let mut slowest = None;
         for one in open {
-            let left = self.paces.get(one.name)?.left(one.placements, elapsed)?;
+            let left = self.paces.get(&one.name)?.left(one.placements, elapsed)?;
             slowest = slowest.max(Some((left, one.finished, one.placements)));
         }
         let (left, finished, all) = slowest?;
@@ -166,7 +166,7 @@ impl Status<'_> {
                     self.args,
                     self.named,
                     one.name.parse().ok(),
-                    one.name,
+                    &one.name,
                 ));
             }
         }

@@ -42,7 +42,7 @@ impl CheckArgs {
         for (named, report) in reports {
             match (report.unkept(), report.limited_by()) {
                 (Some(why), _) => eprintln!("{}: it is not kept: {why}", named.name),
-                (None, Some(_)) if named.scenario.delays().is_some() => {
+                (None, Some(_)) if named.scenario.search.delays.is_some() => {
                     eprintln!("{}: it is not kept: its delays are bounded", named.name);
                 }
                 (None, Some(_)) if self.quick => eprintln!(

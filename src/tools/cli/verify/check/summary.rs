@@ -13,10 +13,9 @@ use crate::report::tally::{Tally, effort};
 use crate::report::topics::{TOPICS, Topic};
 use crate::verify::columns::{self, paragraph};
 use comfy_table::presets;
-use dynamo_models::check::internal::{Conclusion, conclusions};
-use dynamo_models::check::{Outcome, Verdict, with_delays};
+use dynamo_models::check::Conclusion;
+use dynamo_models::check::{Outcome, Status, with_delays};
 use dynamo_models::cluster_model::numbers::grouped;
-use dynamo_models::scenario::internal::has_questions;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -47,7 +46,7 @@ pub(super) fn text(
     let mut unlisted = Vec::new();
     for checked in reports {
         let (listed, others): (Vec<_>, _) =
-            conclusions(&checked.1).into_iter().partition(|it| is_listed(args, checked, it));
+            checked.1.conclusions().into_iter().partition(|it| is_listed(args, checked, it));
         parts.extend(answers(args, checked, &listed));
         unlisted.push(Unlisted { named: checked.0, listed, others });
     }
@@ -127,7 +126,7 @@ fn headline(tally: &Tally, reports: &[Checked], asked: usize) -> String {
 }
 
 fn asks((named, _): &Checked) -> bool {
-    has_questions(&named.scenario)
+    named.scenario.has_questions()
 }
 
 /// Whether the summary prints the verdict `one` in full, instead of only counting it. It prints the
@@ -165,8 +164,8 @@ fn answers(args: &CheckArgs, (named, report): &Checked, listed: &[Conclusion]) -
 /// Returns `None` if the search finished.
 fn open((named, report): &Checked) -> Option<String> {
     let limit = report.limited_by()?;
-    let inconclusive = report.judgements.iter().filter(|one| one.verdict == Verdict::Inconclusive);
-    let properties = Vec::from_iter(inconclusive.map(|one| one.property.name()));
+    let inconclusive = report.properties().iter().filter(|one| one.status == Status::Inconclusive);
+    let properties = Vec::from_iter(inconclusive.map(|one| one.name.as_str()));
     let mut text = format!("{limit} came first.");
     if !properties.is_empty() {
         text += &format!(" Open: {}", properties.join(", "));
@@ -183,17 +182,17 @@ fn topics(reports: &[Checked]) -> String {
     }
     let rows = folders.into_iter().filter_map(|folder| {
         let is_there = |(named, _): &&Checked| named.folder().unwrap_or_default() == folder;
-        let judgements = reports.iter().filter(is_there).flat_map(|(_, report)| &report.judgements);
-        let tally = judgements.fold(Tally::default(), Tally::with);
+        let findings = reports.iter().filter(is_there).flat_map(|(_, report)| report.properties());
+        let tally = findings.fold(Tally::default(), Tally::with);
         let topic = topic(folder);
         let title = topic.map_or(folder, |topic| topic.title);
         // Each topic (folder of scenarios) has a one-sentence lesson, and a counterexample that
         // demonstrates it. Print the lesson only if this check found that counterexample.
         let is_shown = |topic: &&Topic| {
             let example = reports.iter().filter(|(named, _)| named.name == topic.example.0);
-            example.flat_map(|(_, report)| &report.judgements).any(|one| {
-                one.property == topic.example.1
-                    && matches!(one.verdict, Verdict::Refuted(_))
+            example.flat_map(|(_, report)| report.properties()).any(|one| {
+                one.property() == Some(topic.example.1)
+                    && one.status == Status::Refuted
                     && one.outcome() == Outcome::AsExpected
             })
         };
@@ -220,9 +219,9 @@ fn next(args: &CheckArgs, reports: &[Checked]) -> String {
         format!("dynamo trace {scenario} --property {property}")
     });
     let refuted = |(named, report): &Checked| {
-        let mut judgements = report.judgements.iter();
-        let one = judgements.find(|one| matches!(one.verdict, Verdict::Refuted(_)))?;
-        Some(commands::steps(args, named, one.property))
+        let mut findings = report.properties().iter();
+        let one = findings.find(|one| one.status == Status::Refuted)?;
+        Some(commands::steps(args, named, one.property()?))
     };
     let is_open = reports.iter().any(|(_, report)| report.limited_by().is_some());
     let lines = [
@@ -257,7 +256,7 @@ fn never_happens(reports: &[Checked]) -> Option<String> {
 
 /// For each bound on delays, says how many scenarios were searched only within it.
 fn bounded(reports: &[Checked]) -> Option<String> {
-    let bounds = || reports.iter().filter_map(|(named, _)| named.scenario.delays());
+    let bounds = || reports.iter().filter_map(|(named, _)| named.scenario.search.delays);
     let sentence = |delays| {
         let count = bounds().filter(|it| *it == delays).count();
         format!("In {count} of the scenarios, only the runs {} were searched.", with_delays(delays))

@@ -5,7 +5,6 @@
 use super::answer::{reservations, unreached, verdicts, way_to_see};
 use super::{CheckArgs, Interim};
 use crate::report::suite::{Named, names};
-use dynamo_models::check::internal::conclusions;
 use dynamo_models::check::{Outcome, Report};
 use std::sync::atomic::Ordering;
 
@@ -27,7 +26,7 @@ impl Surprises {
         if report.outcome() != Outcome::Different || (args.fail_fast && self.first.is_some()) {
             return String::new();
         }
-        let mut all = conclusions(report);
+        let mut all = report.conclusions();
         all.retain(|one| one.outcome == Outcome::Different);
         all.sort_by_key(|one| one.run.is_none());
         let (name, mut text) = (crate::visible(&named.name), String::new());

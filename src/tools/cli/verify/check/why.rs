@@ -6,7 +6,7 @@ use super::{CheckArgs, commands};
 use crate::report::suite::Named;
 use crate::verify::columns::hanging;
 use crate::verify::say;
-use dynamo_models::analyses::internal::brief_ending;
+use dynamo_models::analyses::brief_ending;
 use dynamo_models::check::Report;
 use dynamo_models::why::{Reason, Reasons};
 use serde_json::Value;

@@ -18,15 +18,15 @@ use super::{heed_interruptions, interruptible, is_interrupted, judged, say, shar
 use crate::settings::SettingFlags;
 use anyhow::ensure;
 use clap::{Args, ValueEnum, value_parser};
-use dynamo_models::analyses::internal::without_forwarding;
 use dynamo_models::analyses::promises::words::{
     Answer, MOST_FAULTS, bounds, bounds_of_searches, down, flags, not_covered, notes, title,
 };
 use dynamo_models::analyses::promises::{
     Promise, counterexample, deletes, enough_nodes, is_searchable, is_settled, smallest,
 };
+use dynamo_models::analyses::without_forwarding;
 use dynamo_models::check::Outcome;
-use dynamo_models::cluster_model::internal::Explanation;
+use dynamo_models::cluster_model::Explanation;
 use dynamo_models::scenario::{Cluster, MAX_NODES};
 use dynamo_models::search::{Limits, Progress};
 use dynamo_models::trace::Found;

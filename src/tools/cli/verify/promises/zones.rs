@@ -6,7 +6,7 @@ use crate::verify::columns::paragraph;
 use crate::verify::members::Members;
 use crate::visible;
 use dynamo_models::analyses::promises::zones::{ZoneAnswer, answers};
-use dynamo_models::scenario::internal::setting_flags;
+use dynamo_models::scenario::setting_flags;
 use dynamo_models::scenario::{Cluster, Settings};
 use serde_json::Value;
 

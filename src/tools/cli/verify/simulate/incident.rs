@@ -4,7 +4,7 @@ use super::{smaller, violated};
 use crate::verify::incident::minimise as shortest;
 use dynamo_models::scenario::{Fault, Op};
 use dynamo_simulator::{FaultKind, Simulation};
-use dynamo_testbed::internal::incident;
+use dynamo_testbed::incident;
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -17,7 +17,7 @@ pub(super) fn minimise(
     file: &Path,
 ) -> anyhow::Result<ExitCode> {
     let (outcome, property) = violated(simulation, seed)?;
-    let setup = &simulation.setup;
+    let setup = simulation;
     let mix = &setup.load.mix;
     let operations = [
         (Op::Put, mix.put + mix.update > 0.0),

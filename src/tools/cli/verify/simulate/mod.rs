@@ -1,16 +1,15 @@
 //! `dynamo simulate`: seeded runs of a cluster with faults.
 
 mod incident;
+mod json;
 mod promised;
 mod text;
 
 use super::{cores, heed_interruptions, is_interrupted, judged, say};
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, bail};
 use clap::Args;
-use dynamo_simulator::internal::sweep_until;
-use dynamo_simulator::{
-    Changes, Library, Outcome, Property, Refine, Seeds, Setup, Shard, Simulation, Steady, Sum,
-};
+use dynamo_simulator::sweep_until;
+use dynamo_simulator::{Outcome, Property, Refine, Seeds, Shard, Simulation, Sum};
 use indicatif::ProgressBar;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
@@ -71,8 +70,8 @@ pub(crate) struct SimulateArgs {
 pub(crate) fn run(args: SimulateArgs) -> anyhow::Result<ExitCode> {
     heed_interruptions()?;
     let mut simulation =
-        args.file.as_deref().map_or_else(|| Ok(Setup::usual().into()), Simulation::read)?;
-    crate::warn_of_zones(&simulation.setup.cluster.zones);
+        args.file.as_deref().map_or_else(|| Ok(Simulation::usual()), Simulation::read)?;
+    crate::warn_of_zones(&simulation.cluster.zones);
     promised::demand(&mut simulation);
     if let Some(file) = &args.shrink {
         return smaller(&simulation, args.seed, file);
@@ -92,50 +91,9 @@ pub(crate) fn run(args: SimulateArgs) -> anyhow::Result<ExitCode> {
     progress.finish_and_clear();
     let (outcome, refinement, is_complete) = swept?;
     let refinement = (args.refine != Refine::Off).then_some(refinement);
-    let Simulation { setup, changes, steady, library, .. } = simulation;
-    let sum = Sum { refinement, ..Sum::new(setup, seeds, outcome, is_complete) };
-    let results = Results { sum, changes, steady, library };
-    tell(&results, args.file.as_deref(), args.json)?;
-    Ok(code(&results.sum, is_complete))
-}
-
-/// The output of `--json`.
-#[derive(serde::Serialize)]
-struct Results {
-    #[serde(flatten)]
-    sum: Sum,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    changes: Option<Changes>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    steady: Option<Steady>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    library: Option<Library>,
-}
-
-impl Results {
-    fn parse(text: &str) -> serde_json::Result<Results> {
-        let mut object: serde_json::Map<_, _> = serde_json::from_str(text)?;
-        let changes = object.remove("changes").map(serde_json::from_value).transpose()?;
-        let steady = object.remove("steady").map(serde_json::from_value).transpose()?;
-        let library = object.remove("library").map(serde_json::from_value).transpose()?;
-        Ok(Results { sum: serde_json::from_value(object.into())?, changes, steady, library })
-    }
-
-    fn merge(&mut self, other: &Results) -> anyhow::Result<()> {
-        ensure!(
-            self.changes == other.changes,
-            "it has other [changes]; merge only files of one sweep"
-        );
-        ensure!(
-            self.steady == other.steady,
-            "it has another [steady]; merge only files of one sweep"
-        );
-        ensure!(
-            self.library == other.library,
-            "only one of the files has [library]; merge only files of one sweep"
-        );
-        self.sum.merge(&other.sum)
-    }
+    let sum = Sum { refinement, ..Sum::new(simulation, seeds, outcome, is_complete) };
+    tell(&sum, args.file.as_deref(), args.json)?;
+    Ok(code(&sum, is_complete))
 }
 
 /// Runs `dynamo merge` on the shards of a simulation. The caller passes the files' contents in
@@ -144,12 +102,12 @@ impl Results {
 /// # Errors
 /// Fails with a one-sentence message if a file is invalid, or cannot be merged with the others.
 pub(super) fn merge(files: &[PathBuf], texts: &[String], json: bool) -> anyhow::Result<ExitCode> {
-    let mut whole: Option<Results> = None;
+    let mut whole: Option<Sum> = None;
     for (file, text) in files.iter().zip(texts) {
         let name = || file.display().to_string();
-        let part = Results::parse(text)
+        let part = json::parse(text)
             .with_context(|| format!("{} is not the output of `dynamo simulate --json`", name()))?;
-        part.sum.check().with_context(name)?;
+        part.check().with_context(name)?;
         match &mut whole {
             Some(whole) => whole.merge(&part).with_context(name)?,
             None => whole = Some(part),
@@ -157,24 +115,25 @@ pub(super) fn merge(files: &[PathBuf], texts: &[String], json: bool) -> anyhow::
     }
     let Some(whole) = whole else { bail!("there is no file") };
     tell(&whole, None, json)?;
-    Ok(code(&whole.sum, whole.sum.is_whole()))
+    Ok(code(&whole, whole.is_whole()))
 }
 
 fn code(sum: &Sum, is_whole: bool) -> ExitCode {
     judged(sum.wrongs().next().is_some() || sum.deviation().is_some(), is_whole)
 }
 
-fn tell(results: &Results, file: Option<&Path>, json: bool) -> anyhow::Result<()> {
+fn tell(sum: &Sum, file: Option<&Path>, json: bool) -> anyhow::Result<()> {
     match json {
-        true => say(format_args!("{}\n", serde_json::to_string(results)?)),
-        false => say(format_args!("{}\n", text::of(&results.sum, file))),
+        true => say(format_args!("{}\n", json::print(sum)?)),
+        false => say(format_args!("{}\n", text::of(sum, file))),
     }
 }
 
 /// Simulates `seed`. Returns the outcome, and the first guaranteed property that the run violates.
 fn violated(simulation: &Simulation, seed: u64) -> anyhow::Result<(Outcome, Property)> {
-    let (setup, outcome) = (&simulation.setup, simulation.run(seed)?);
-    let broken = outcome.violations.keys().copied().find(|property| setup.must_hold(*property));
+    let outcome = simulation.run(seed)?;
+    let broken =
+        outcome.violations.keys().copied().find(|property| simulation.must_hold(*property));
     let property = broken.with_context(|| format!("nothing is wrong in the run of seed {seed}"))?;
     Ok((outcome, property))
 }
@@ -198,7 +157,7 @@ fn smaller(simulation: &Simulation, seed: u64, file: &Path) -> anyhow::Result<Ex
         1 => format!("1 {what}"),
         _ => format!("{count} {what}s"),
     };
-    let (requests, faults) = (of(requests, "request"), smaller.setup.faults.events.len() as u64);
+    let (requests, faults) = (of(requests, "request"), smaller.faults.events.len() as u64);
     say(format_args!(
         "{property} is violated by {requests} and {}; see it again:\n  \
          dynamo simulate {path} --seed {seed}\n",

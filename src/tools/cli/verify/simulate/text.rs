@@ -5,7 +5,7 @@ use comfy_table::presets;
 use dynamo_protocol::words::shortened;
 use dynamo_simulator::pbs::{Histogram, Proportion, Quantile, wilson};
 use dynamo_simulator::{
-    AGES_MS, Deviation, Judgement, Outcome, Property, Refine, Refinement, Sum, Violation, judgement,
+    AGES_MS, Demand, Deviation, Outcome, Property, Refine, Refinement, Sum, Violation, demand_on,
 };
 use std::path::Path;
 
@@ -67,7 +67,7 @@ fn shortfall(sum: &Sum) -> String {
 
 fn properties(sum: &Sum) -> String {
     let judged = Property::ALL.iter().copied();
-    let judged = judged.filter(|property| judgement(*property) != Judgement::Unjudged);
+    let judged = judged.filter(|property| demand_on(*property) != Demand::Unjudged);
     // Do not list the property `only-merges`. A setup may name it, but the simulator does not
     // evaluate it directly. It is checked when the steps are compared with the proved model.
     let judged = judged.filter(|property| *property != Property::OnlyMerges);

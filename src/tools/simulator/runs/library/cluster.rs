@@ -2,8 +2,8 @@
 
 use super::system::SharedWorld;
 use crate::base::random::pick;
-use crate::file::setup::Setup;
-use crate::file::simulation::{Library, Simulation};
+use crate::file::setup::Library;
+use crate::file::setup::Simulation;
 use crate::parts::places::Place;
 use crate::parts::sockets::SentDatagrams;
 use crate::world::host::Stalls;
@@ -35,9 +35,9 @@ pub enum NodeFault {
 impl LibraryCluster {
     /// Starts the cluster that `setup` describes. The setup's simulated clients are left out,
     /// because the test makes its own requests.
-    pub fn new(setup: Setup, seed: u64) -> Result<LibraryCluster> {
-        let mut simulation = Simulation { library: Some(Library::default()), ..setup.into() };
-        simulation.setup.load.clients = 0;
+    pub fn new(setup: Simulation, seed: u64) -> Result<LibraryCluster> {
+        let mut simulation = Simulation { library: Some(Library::default()), ..setup };
+        simulation.load.clients = 0;
         Ok(LibraryCluster(SharedWorld::new(World::new(&Prepared::new(&simulation)?, seed))))
     }
 

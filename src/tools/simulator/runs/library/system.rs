@@ -10,7 +10,7 @@ use crate::base::queue::Time;
 use crate::parts::places::Place;
 use crate::parts::sockets::Sockets;
 use crate::world::World;
-use dynamo_client::internal::{SimulatedSystem, SimulationGuard, simulate};
+use dynamo_client::system::{SimulatedSystem, SimulationGuard, simulate};
 use dynamo_transport::codec::{Datagram, Frame};
 use dynamo_transport::endpoint::{Endpoint, QUEUE_BYTES};
 use rand_xoshiro::rand_core::Rng as _;

@@ -21,7 +21,7 @@ pub(crate) fn widened(scenario: &Scenario, gaps: impl Iterator<Item = Gap>) -> C
             // Repeated messages need no extension. So far, each outcome that they caused in these
             // tests could also be caused by a late message.
             Gap::Repeats => {}
-            Gap::DiskCheck => scenario.faults.unnoticed = true,
+            Gap::DiskCheck => scenario.faults.disk_check = true,
             Gap::Confirmation => {
                 scenario.membership =
                     Some(Membership { founders, operators: vec![], gossips: vec![] })

@@ -1,6 +1,6 @@
 //! Draws tiny scenarios, and the times of the requests and faults of a run.
 
-use dynamo_fixtures::sample::internal::Draft;
+use dynamo_fixtures::sample::draft::Draft;
 use dynamo_latency::stream;
 use dynamo_models::scenario::{Fault, Scenario};
 use dynamo_protocol::ids::NodeId;

@@ -13,7 +13,7 @@ mod operator;
 mod returns;
 mod sockets;
 
-use dynamo_client::internal::simulate;
+use dynamo_client::system::simulate;
 use dynamo_fixtures::Disk;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, Step};

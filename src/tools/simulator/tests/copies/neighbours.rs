@@ -5,7 +5,6 @@ use super::network::{Flag, Network, Side};
 use super::operator::FOUNDERS;
 use super::{for_seeds, grow, weight};
 use dynamo_protocol::membership::Command;
-use dynamo_server::internal;
 
 const MACHINES: usize = 2 * FOUNDERS;
 
@@ -18,7 +17,7 @@ fn resolve(network: &mut Network, machine: usize) {
     machine.file.hosts = hosts;
     if let Some(server) = &mut machine.server {
         for (node, address) in &machine.file.hosts {
-            internal::resolve_host(server, &node.to_string(), *address);
+            dynamo_server::resolve_host(server, &node.to_string(), *address);
         }
     }
 }

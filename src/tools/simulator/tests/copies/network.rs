@@ -10,11 +10,11 @@ use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::{Layout, Member, Strategy};
 use dynamo_protocol::settings::Settings;
 use dynamo_protocol::versions::Incarnation;
+use dynamo_server::Server;
 use dynamo_server::delays::Lengths;
 use dynamo_server::driver::{Commit, Driver as _, InMemory};
 use dynamo_server::gossip::Pace;
 use dynamo_server::node::{About, Now};
-use dynamo_server::{Server, internal};
 use dynamo_transport::codec::{Datagram, Frame};
 use dynamo_transport::encryption::{Encryption, Role, Secret, Secrets};
 use dynamo_transport::endpoint::{Endpoint, QUEUE_BYTES};
@@ -76,7 +76,7 @@ pub(super) struct Machine {
     pub(super) second: Option<SocketAddr>,
     /// Chooses from which of the machine's addresses a datagram is sent, as a real node's socket
     /// does. It remembers to which address each peer has sent.
-    pub(super) sources: internal::Sources<SocketAddr>,
+    pub(super) sources: dynamo_server::Sources<SocketAddr>,
     /// Whether `sources` is cleared after each tick. Then only an immediate answer comes from the
     /// address to which the peer has sent, as behind some NATs.
     pub(super) forgets_callers: bool,
@@ -217,7 +217,7 @@ impl Network {
             server.encrypt(secrets.clone(), seed);
         }
         for (node, address) in &file.hosts {
-            internal::resolve_host(server, &node.to_string(), *address);
+            dynamo_server::resolve_host(server, &node.to_string(), *address);
         }
         server.step(Input::Verify { life: incarnation, latest });
     }

@@ -185,7 +185,7 @@ impl Network {
         let Some(status) = self.status(machine, Digests::Layout) else { return Vec::new() };
         let Machine { side, address, .. } = &self.machines[machine];
         let (mut all, mut seen) = (Vec::new(), BTreeSet::new());
-        for (_, at) in dynamo_server::internal::addresses(&status, *address) {
+        for (_, at) in status.addresses(*address) {
             if let Some(there) = self.side_at(at) {
                 assert!(
                     !there.is_twin_of(*side) || self.may_cross,

@@ -2,7 +2,7 @@
 //! clocks and random numbers. Simulated time advances while a client waits for a datagram.
 
 use super::network::{Flight, Network, Side};
-use dynamo_client::internal::SimulatedSystem;
+use dynamo_client::system::SimulatedSystem;
 use dynamo_transport::codec::Datagram;
 use rand_xoshiro::rand_core::Rng as _;
 use std::collections::{BTreeMap, VecDeque};

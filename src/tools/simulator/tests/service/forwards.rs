@@ -4,7 +4,7 @@
 
 use super::{SECOND, client_of_first_node, put, started, started_with};
 use dynamo_client::{Count, Key};
-use dynamo_simulator::internal::NodeFault;
+use dynamo_simulator::NodeFault;
 
 /// A restarted node announces itself only to its neighbours, the nodes with which it shares keys.
 /// With 16 partitions and 12 nodes, many pairs of nodes are not neighbours.

@@ -9,7 +9,7 @@ mod story;
 
 use dynamo_client::{Client, Count, Key, Level, PutError, Read, Value};
 use dynamo_protocol::message::Refusal;
-use dynamo_simulator::internal::{LibraryCluster, NodeFault};
+use dynamo_simulator::{LibraryCluster, NodeFault};
 use std::time::Duration;
 use story::{Findings, Story};
 

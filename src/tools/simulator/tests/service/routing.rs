@@ -3,7 +3,7 @@
 
 use super::{SECOND, client, client_of_first_node, put, seeds, started};
 use dynamo_client::{Client, Count, Key, Read, Value};
-use dynamo_simulator::internal::{LibraryCluster, NodeFault};
+use dynamo_simulator::{LibraryCluster, NodeFault};
 
 fn key(number: usize) -> Key {
     Key::from(number.to_string().as_str())

@@ -3,7 +3,7 @@
 
 use super::{client, started};
 use dynamo_client::{Client, Count, Key, Put, Read, Value};
-use dynamo_simulator::internal::{LibraryCluster, NodeFault};
+use dynamo_simulator::{LibraryCluster, NodeFault};
 use std::time::Duration;
 
 const OLD_KEYS: usize = 16;

@@ -26,7 +26,7 @@ impl World {
     pub(crate) fn exit(&mut self, node: u32) {
         self.flush(node);
         let host = &mut self.hosts[node as usize];
-        _ = host.server.node_mut().handle(dynamo_protocol::internal::STOP);
+        _ = host.server.node_mut().handle(dynamo_protocol::door::Input::Stop);
         if let Some(log) = &mut host.log {
             log.commit(host.server.node().store(), true);
         }

@@ -4,7 +4,6 @@ use super::id;
 use crate::file::procedure::Procedure;
 use crate::parts::places::Place;
 use crate::world::World;
-use dynamo_server::internal::withholds_hints;
 use std::net::SocketAddr;
 
 impl World {
@@ -36,7 +35,7 @@ impl World {
         for node in 0..self.setup.nodes {
             let host = &self.hosts[node as usize];
             if host.is_up()
-                && withholds_hints(&host.server)
+                && host.server.withholds_hints()
                 && self.operator.runbook.corrected.insert(node)
             {
                 self.counters.count("stale-files");

@@ -123,8 +123,7 @@ impl Large {
             let mut reports = Vec::new();
             for (index, named) in scenarios.iter().enumerate() {
                 let meter = meters.start(&named.name);
-                let mut check =
-                    Check::new(&named.scenario).options(&args.options()).on_disk(folder);
+                let mut check = args.configure(Check::new(&named.scenario)).on_disk(folder);
                 if let Some(team) = &mut team {
                     check = check.team(*team);
                 }

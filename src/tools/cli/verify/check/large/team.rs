@@ -6,7 +6,7 @@ use anyhow::Context as _;
 use dynamo_models::check::CheckError;
 use dynamo_models::search::{SpillError, Team};
 use dynamo_transport::encryption::{Role, Secrets};
-use dynamo_workers::{Children, Hosts, WorkersKey, internal};
+use dynamo_workers::{Children, Hosts, WorkersKey};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -43,7 +43,7 @@ impl Large {
             }
         };
         let deadline = time_limit.and_then(|limit| Instant::now().checked_add(limit));
-        internal::set_deadline(&mut team, deadline);
+        team.set_deadline(deadline);
         let result = work(&mut team);
         let has_time = deadline.is_none_or(|deadline| Instant::now() < deadline);
         match &result {

@@ -5,9 +5,9 @@ use crate::file::setup::Property;
 
 /// How the simulator treats a property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Judgement {
+pub enum Demand {
     /// The property must hold, unless the setup says that it may fail.
-    Demanded,
+    MustHold,
     /// Violations are counted, but do not fail the simulation. Even a correct cluster violates such
     /// a property with some settings for quorums, sessions and read repair.
     Counted,
@@ -16,7 +16,7 @@ pub enum Judgement {
 }
 
 /// How the simulator treats `property`, unless the setup says otherwise.
-pub const fn judgement(property: Property) -> Judgement {
+pub const fn demand_on(property: Property) -> Demand {
     match property {
         Property::NoLostWrite
         | Property::UniqueDots
@@ -25,10 +25,8 @@ pub const fn judgement(property: Property) -> Judgement {
         | Property::Converges
         | Property::CanConverge
         | Property::OnlyMerges
-        | Property::NoFalseFailure => Judgement::Demanded,
-        Property::ReadYourWrites | Property::MonotonicReads | Property::Regular => {
-            Judgement::Counted
-        }
+        | Property::NoFalseFailure => Demand::MustHold,
+        Property::ReadYourWrites | Property::MonotonicReads | Property::Regular => Demand::Counted,
         // The property `refines` is checked separately, in `parts/refiner.rs`, which reports its
         // own result.
         Property::Refines
@@ -39,6 +37,6 @@ pub const fn judgement(property: Property) -> Judgement {
         | Property::NoLostItem
         | Property::NoReturnedItem
         | Property::AvailableWrites
-        | Property::AvailableReads => Judgement::Unjudged,
+        | Property::AvailableReads => Demand::Unjudged,
     }
 }

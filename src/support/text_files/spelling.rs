@@ -1,22 +1,12 @@
-//! Helpers that parse the table `[cluster]` in the same way in scenario, simulation and node files.
-//! They are for Dynamo's other crates, and are not a public API.
+//! Reads the table `[cluster]` in the same way in scenario, simulation and node files, however the
+//! user spells its keys and values.
 
-use dynamo_protocol::internal::plain;
 use dynamo_protocol::names::Problem;
+use dynamo_protocol::names::plain;
 use dynamo_protocol::settings::{Given, SETTINGS};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::path::Path;
 use toml::de::{DeTable, DeValue};
-
-/// Like [`crate::read`], but replaces each carriage return (CR) that is not part of CRLF by a line
-/// feed. Otherwise a comment that ends with a CR would also swallow the next line.
-///
-/// Do not use this function for a file in which a CR can be data, such as a password.
-pub fn read_lines(path: &Path, most: u64) -> anyhow::Result<String> {
-    let text = crate::read(path, most)?;
-    Ok(Vec::from_iter(text.split("\r\n").map(|part| part.replace('\r', "\n"))).join("\r\n"))
-}
 
 /// Converts common alternative spellings in a TOML table to the standard ones, recursively. Keys
 /// become lower case, with `-` in place of `_`. Each scalar value is passed to `rewrite`, together

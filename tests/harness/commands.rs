@@ -1,4 +1,4 @@
-//! Starts the command `dynamo` for this project's tests. It is not an API.
+//! Starts the command `dynamo` for this project's tests.
 
 use std::process::Command;
 

@@ -1,5 +1,4 @@
-//! Lists and tests all generated scenarios, for `dynamo check`. These items are only for the other
-//! crates of this project, and are not a public API.
+//! Lists and tests all generated scenarios, for `dynamo check`.
 
 use super::changes::{KINDS, Kind};
 use super::pairs::{self, Pair};

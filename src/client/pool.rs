@@ -1,10 +1,7 @@
-//! Items for the other crates of this project. They are not part of the public API.
+//! Lets a program with a pool of clients, such as the Redis gateway, steer each [`Client`] with what
+//! the whole pool knows about the nodes.
 
-pub use crate::book::{Addresses, Answers, Book, Identity, STRAGGLERS, ask, ask_until, unwanted};
-pub use crate::names::{Host, LOOK_UP_EVERY, Names, Unresolved, is_local, own_address};
 pub use crate::routing::SharedTable;
-pub use crate::system::{SimulatedSystem, SimulationGuard, simulate};
-pub use crate::wire::batches::BatchSocket;
 pub use dynamo_transport::inquiry::Horizons;
 
 use crate::system;
@@ -58,49 +55,4 @@ pub fn share_table(client: &mut Client, table: &mut Option<SharedTable>) {
     if let Some(routing) = &mut client.routing {
         routing.share(table);
     }
-}
-
-/// Like [`Bulk::connect`], but skips the nodes that do not belong to `cluster`.
-pub fn bulk(
-    cluster: Option<LayoutHash>,
-    nodes: &[SocketAddr],
-    secrets: Option<&Secrets>,
-    timeout: Duration,
-) -> anyhow::Result<Bulk> {
-    Bulk::connect_to(cluster, nodes, secrets, timeout)
-}
-
-/// Like [`Bulk::scan`], for a scan that takes several calls. `horizons` remembers how far each
-/// node's data reached when the scan began. Keys that were created after the first call with these
-/// `horizons` may be omitted.
-pub fn scan_within(
-    bulk: &mut Bulk,
-    span: &Span,
-    horizons: &mut Horizons,
-) -> anyhow::Result<Copies> {
-    bulk.scan_within(span, horizons)
-}
-
-/// Sends each member in `requests` its scan request, and returns the pages that arrive in time.
-pub fn ask_pages(bulk: &mut Bulk, requests: BTreeMap<NodeId, Scan>) -> BTreeMap<NodeId, Page> {
-    bulk.ask_pages(requests).unwrap_or_default()
-}
-
-/// Tells `nodes` that the cluster has just been seen whole, and ignores a failure.
-pub fn report_whole(bulk: &mut Bulk, nodes: &[NodeId]) {
-    _ = bulk.report_whole(nodes);
-}
-
-/// Returns the addresses at which `bulk` contacts the members. They distinguish a cluster that was
-/// restored from a backup from its original, whereas the addresses in the layout are the same in
-/// both.
-pub fn called_by(bulk: &Bulk) -> Vec<SocketAddr> {
-    bulk.members().into_values().flatten().collect()
-}
-
-/// Chooses one of the addresses that a host name resolves to. Prefers the `known` address if it is
-/// still among them, because name servers change the order of their answers.
-pub fn choose_address(known: Option<SocketAddr>, found: &[SocketAddr]) -> Option<SocketAddr> {
-    let first = found.iter().find(|address| address.is_ipv4()).or(found.first());
-    known.filter(|known| found.contains(known)).or(first.copied())
 }

@@ -1,4 +1,4 @@
-//! Items for the other crates of this project. They are not part of the public API.
+//! The facts of a run that only some scenarios need.
 
 use crate::bounded_history::{Ghost, Puts};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -34,16 +34,18 @@ pub struct Notes {
     pub planned_on: Vec<u64>,
 }
 
-#[inline]
-pub fn notes(ghost: &Ghost) -> Option<&Notes> {
-    ghost.notes.as_deref()
-}
+impl Ghost {
+    #[inline]
+    pub fn notes(&self) -> Option<&Notes> {
+        self.notes.as_deref()
+    }
 
-#[inline]
-pub fn refused(ghost: &Ghost) -> Puts {
-    notes(ghost).map_or(Puts::default(), |it| it.refused)
-}
+    #[inline]
+    pub fn refused(&self) -> Puts {
+        self.notes().map_or(Puts::default(), |it| it.refused)
+    }
 
-pub fn notes_mut(ghost: &mut Ghost) -> &mut Notes {
-    ghost.notes.get_or_insert_default()
+    pub fn notes_mut(&mut self) -> &mut Notes {
+        self.notes.get_or_insert_default()
+    }
 }

@@ -1,4 +1,5 @@
-//! Items for the other crates of this project. They are not an API, and may change in any version.
+//! What a program and a state space can tell every search: how to free memory, and which states are
+//! skipped.
 
 use crate::Duty;
 use std::sync::OnceLock;

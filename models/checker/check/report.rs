@@ -1,0 +1,330 @@
+//! [`Report`], the result of a whole check: its searches, and one list of findings.
+
+use super::conclusions::conclusion::placements;
+use super::monitor::UserProperties;
+use super::planning::goal::Goal;
+use super::planning::placed_models::PlacedModels;
+use super::planning::query::GoalGroup;
+use super::searching::summary::Searched;
+use super::space::SearchSpace;
+use super::{Finding, Method, Outcome};
+use crate::cluster_model::{Action, ClusterModel, Kind};
+use crate::scenario::{ClientOutcome, Mechanism, Property};
+use crate::search::{Coverage, Exploration, Limits, Marks, Stopped};
+use std::collections::BTreeSet;
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The result of a [`Check`](super::Check). Start with [`Report::findings`], or print it.
+#[derive(Clone, Debug)]
+pub struct Report {
+    /// The model of the scenario, with the keys where their names hash to.
+    pub model: ClusterModel,
+    pub(crate) space: Arc<SearchSpace>,
+    /// The results, in this order: built-in properties, a user's properties and the examples of
+    /// mechanisms, and outcomes. Properties that the chosen engine cannot check are left out.
+    pub(crate) findings: Vec<Finding>,
+    /// The counts of the searches, with one entry (a *pass*) for each group of goals.
+    pub(crate) passes: Vec<(GoalGroup, Exploration<Action>)>,
+    /// A summary of each search, in the order in which the searches took place.
+    pub(crate) searches: Vec<Searched>,
+    pub(crate) no_abstraction: Option<String>,
+    pub(crate) extent: Option<(u32, u64)>,
+    /// The number of steps of the protocol code that the searches have compared with the model of
+    /// the proofs. It is `None` if there are none, or if the proofs do not apply to this code.
+    pub(crate) followed_steps: Option<u64>,
+    /// Whether the check has stopped although the schedule has further searches.
+    pub(crate) is_paused: bool,
+    pub(crate) limits_left: Limits,
+    /// The properties that the user has written in Rust.
+    pub(crate) own_properties: UserProperties,
+    /// If the clients are a user's own code (an `Application`), this describes them, as in
+    /// `3 clients with up to 2 requests each`.
+    pub(crate) application: Option<String>,
+}
+
+/// The list of all combinations of answers that the clients of a scenario can get.
+#[derive(Clone, Debug)]
+pub struct OutcomeList {
+    /// The outcomes that were found. Each happens in some run, and has the answers to all requests.
+    pub outcomes: BTreeSet<ClientOutcome>,
+    /// False if a limit stopped the search for a further outcome, or if it left out placements.
+    pub is_complete: bool,
+    /// The report on the last search, which looked for an outcome that is not in the list.
+    pub report: Report,
+}
+
+impl OutcomeList {
+    /// The result of the search for an outcome that is not in the list.
+    pub fn finding(&self) -> &Finding {
+        &self.report.findings[0]
+    }
+}
+
+impl Report {
+    /// Builds a report on `model` that has no searches and no findings.
+    pub(crate) fn of(model: &ClusterModel) -> Report {
+        let has_past = false;
+        Report::in_space(SearchSpace::new(
+            PlacedModels { models: vec![model.clone()], missed: 0 },
+            has_past,
+        ))
+    }
+
+    pub(crate) fn in_space(space: Arc<SearchSpace>) -> Report {
+        Report {
+            model: space.model().clone(),
+            space,
+            findings: Vec::new(),
+            passes: Vec::new(),
+            searches: Vec::new(),
+            no_abstraction: None,
+            extent: None,
+            followed_steps: None,
+            is_paused: false,
+            limits_left: Limits::default(),
+            own_properties: UserProperties::default(),
+            application: None,
+        }
+    }
+
+    /// Returns the results for the scenario's properties, then those for your own properties and
+    /// goals, and then those for the scenario's outcomes.
+    pub fn findings(&self) -> impl Iterator<Item = Finding> {
+        self.asked().cloned()
+    }
+
+    /// Returns all findings except the examples of mechanisms.
+    pub(crate) fn asked(&self) -> impl Iterator<Item = &Finding> {
+        self.findings.iter().filter(|finding| !matches!(finding.goal, Goal::Example(_)))
+    }
+
+    /// Returns the result for the property or goal of this name, such as `no-lost-write`. Returns
+    /// `None` if nothing of this name was checked.
+    pub fn finding(&self, name: &str) -> Option<Finding> {
+        self.asked().find(|finding| finding.name == name).cloned()
+    }
+
+    /// The results for the built-in properties, in the scenario's order.
+    pub fn properties(&self) -> &[Finding] {
+        &self.findings[..self.findings.partition_point(|finding| finding.property().is_some())]
+    }
+
+    /// The result for `property`, if it was checked.
+    pub fn property(&self, property: Property) -> Option<&Finding> {
+        self.findings.iter().find(|finding| finding.property() == Some(property))
+    }
+
+    /// The results for the lines of `[outcomes]`.
+    pub fn outcomes(&self) -> &[Finding] {
+        &self.findings[self.findings.partition_point(|finding| finding.line().is_none())..]
+    }
+
+    /// The search that decided a property; `None` if it is inconclusive.
+    pub fn method(&self, property: Property) -> Option<Method> {
+        self.property(property)?.method
+    }
+
+    /// Returns the model on which `property` was checked, and on which its counterexample replays.
+    /// Unlike [`Report::model`], this model may record the history of operations, or place the keys
+    /// differently on the ring.
+    pub fn model_of(&self, property: Property) -> ClusterModel {
+        let trace = self.property(property).and_then(|finding| finding.trace.as_ref());
+        let model = trace.map_or(&self.model, |trace| &trace.model).clone();
+        if property == Property::Linearizable { model.with_history() } else { model }
+    }
+
+    /// Asserts that every verdict is the expected one. Use this as the last line of a test.
+    ///
+    /// # Panics
+    /// Panics with the text of this report if a verdict is unexpected or inconclusive. Also panics
+    /// if a "holds" is empty (vacuously true), because nothing could have violated the property.
+    #[track_caller]
+    pub fn assert_holds(&self) {
+        let has_vacuous_verdict =
+            self.conclusions().iter().any(|conclusion| conclusion.empty.is_some());
+        assert!(self.outcome() == Outcome::AsExpected && !has_vacuous_verdict, "\n{self}");
+    }
+
+    /// Returns the worst result among all properties, user-defined goals, lines of `[outcomes]`,
+    /// and mechanisms that the scenario requires in `reaches`.
+    pub fn outcome(&self) -> Outcome {
+        let of_mechanisms = if self.unreached().next().is_none() {
+            Outcome::AsExpected
+        } else if self.limited_by().is_some() {
+            // A longer search might still reach the missing mechanism.
+            Outcome::Inconclusive
+        } else {
+            Outcome::Different
+        };
+        // `Outcome` is ordered from best to worst, so the maximum is the worst.
+        self.asked().map(Finding::outcome).fold(of_mechanisms, Ord::max)
+    }
+
+    /// Whether the verdict on a built-in property comes from an over-approximation of the model.
+    /// That approximation does not execute the code of anti-entropy and read repair. Instead, it
+    /// lets replicas merge their copies at any time.
+    pub fn omits_repair(&self) -> bool {
+        self.properties().iter().any(|finding| finding.method == Some(Method::Abstraction))
+    }
+
+    /// The reason why the abstraction (a smaller, over-approximating model) could not be used.
+    /// `None` if it was used, or if the scenario was too small to need it.
+    pub fn no_abstraction(&self) -> Option<&str> {
+        self.no_abstraction.as_deref()
+    }
+
+    /// How far an inconclusive check came: the depth up to which it has searched the full model,
+    /// and the number of steps of its random walks.
+    pub fn extent(&self) -> Option<(u32, u64)> {
+        self.extent
+    }
+
+    /// Returns a summary of each search of the check, in the order in which they were executed.
+    pub fn searches(&self) -> &[Searched] {
+        &self.searches
+    }
+
+    /// Returns the limits of the check, less the time that the check has used.
+    pub fn limits_left(&self) -> Limits {
+        self.limits_left
+    }
+
+    /// Returns the protocol mechanisms, such as read repair, that at least one explored step used.
+    pub fn reached(&self) -> impl Iterator<Item = Mechanism> {
+        let used = self.marks();
+        Mechanism::ALL.iter().copied().filter(move |&mechanism| used.has(mechanism as u32))
+    }
+
+    /// Returns the protocol mechanisms that the scenario requires in `reaches`, but that no
+    /// explored step used. The list is empty if every property was refuted, because the search then
+    /// stops early. This is safe, because `reaches` exists only to detect vacuous `holds` verdicts.
+    pub fn unreached(&self) -> impl Iterator<Item = Mechanism> {
+        let used = self.marks();
+        let is_all_refuted = self.passes().all(|pass| pass.stopped == Some(Stopped::AllRefuted));
+        let required = self.model.scenario().reaches.iter().copied();
+        required.filter(move |&mechanism| !is_all_refuted && !used.has(mechanism as u32))
+    }
+
+    /// Returns the union of the coverage bits of all searches. A mechanism's bit is set if some
+    /// step has used that mechanism.
+    pub(crate) fn marks(&self) -> Marks {
+        self.passes().fold(Marks::default(), |union, pass| union.with(pass.marks))
+    }
+
+    /// Returns how many steps of each [`Kind`] of action the searches took in total.
+    pub fn coverage(&self) -> Coverage {
+        self.passes().fold(Coverage::default(), |sum, pass| sum.with(pass.coverage))
+    }
+
+    /// Returns the kinds of action that the scenario allows, but that never occurred in the search.
+    pub fn never_taken(&self) -> impl Iterator<Item = Kind> {
+        let coverage = self.coverage();
+        self.allowed().filter(move |&kind| coverage.of(kind as u8).steps == 0)
+    }
+
+    /// The kinds of action that the scenario's settings and its numbers of faults allow.
+    pub fn allowed(&self) -> impl Iterator<Item = Kind> {
+        Kind::ALL.iter().copied().filter(|kind| kind.is_allowed(self.model.scenario()))
+    }
+
+    /// Returns one search result (a *pass*) for each group of goals that are searched together. The
+    /// first is for all properties except `linearizable`, and the second for `linearizable`, if the
+    /// scenario has them. Then come those for outcomes, for properties that rule out an outcome,
+    /// and for your own properties.
+    pub fn passes(&self) -> impl Iterator<Item = &Exploration<Action>> {
+        self.passes.iter().map(|(_, pass)| pass)
+    }
+
+    /// The pass for all properties except `linearizable`, if the scenario has such a property.
+    pub fn main(&self) -> Option<&Exploration<Action>> {
+        self.pass_of(GoalGroup::Main)
+    }
+
+    /// The pass for `linearizable`, whose states include the history of operations.
+    pub fn history(&self) -> Option<&Exploration<Action>> {
+        self.pass_of(GoalGroup::History)
+    }
+
+    fn pass_of(&self, wanted: GoalGroup) -> Option<&Exploration<Action>> {
+        self.passes.iter().find(|(group, _)| *group == wanted).map(|(_, pass)| pass)
+    }
+
+    /// Returns the passes that say something about `space`: its own pass if it is the space of an
+    /// outcome, and otherwise all passes.
+    pub(crate) fn passes_in(&self, space: &SearchSpace) -> Vec<&Exploration<Action>> {
+        match space.sought() {
+            Some(outcome) => self.pass_of(GoalGroup::Outcome(outcome)).into_iter().collect(),
+            None => self.passes().collect(),
+        }
+    }
+
+    /// The number of unique states, summed over the searches for all properties and outcomes.
+    pub fn unique(&self) -> u64 {
+        self.passes().map(|pass| pass.progress.unique).sum()
+    }
+
+    /// The number of generated states, including duplicates, summed over all searches.
+    pub fn generated(&self) -> u64 {
+        self.passes().map(|pass| pass.progress.generated).sum()
+    }
+
+    /// The greatest depth that any search reached.
+    pub fn depth(&self) -> u32 {
+        self.passes().map(|pass| pass.progress.depth).max().unwrap_or(0)
+    }
+
+    /// The total running time of all searches.
+    pub fn elapsed(&self) -> Duration {
+        self.passes().map(|pass| pass.elapsed).sum()
+    }
+
+    /// Returns the error if the search could not write a checkpoint, or could not move its states
+    /// to disk.
+    pub fn unkept(&self) -> Option<&str> {
+        self.passes().find_map(|pass| pass.unkept.as_deref())
+    }
+
+    /// Returns the limit that stopped a search early, as a phrase such as `the limit of time`.
+    pub fn limited_by(&self) -> Option<&'static str> {
+        self.limit_in(&self.space)
+    }
+
+    pub(crate) fn limit_in(&self, space: &SearchSpace) -> Option<&'static str> {
+        let stopped = self.passes_in(space).into_iter().find(|pass| pass.hit_limit())?.stopped?;
+        // In the first three cases, the check knows a more exact reason than the search engine.
+        Some(match stopped {
+            Stopped::BrokenPremise => "a violation of only-merges",
+            Stopped::States if self.is_paused => "the effort of a quick check",
+            Stopped::StatesAhead if self.is_stuck_within_bound() => "the bound on delays",
+            _ => stopped.reason(),
+        })
+    }
+}
+
+/// Prints one line for each result, then the caveats, and then one line that says what was checked.
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let conclusions = self.conclusions();
+        for conclusion in &conclusions {
+            writeln!(f, "{conclusion}")?;
+            // A report on a user's own client code also has details for each result.
+            if self.application.is_some() {
+                for detail in conclusion.details() {
+                    writeln!(f, "  {detail}")?;
+                }
+            }
+        }
+        for placement_caveat in placements(&conclusions) {
+            writeln!(f, "{placement_caveat}")?;
+        }
+        for mechanism in self.unreached() {
+            writeln!(f, "{mechanism}: not reached")?;
+        }
+        for gap in self.not_covered() {
+            writeln!(f, "not covered: {gap}")?;
+        }
+        write!(f, "bounds: {}", self.bounds())
+    }
+}

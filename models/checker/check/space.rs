@@ -1,0 +1,45 @@
+//! The models in which a check has sought some goals. The scenario's properties share one such
+//! space, and each line of `[outcomes]` has its own.
+
+use super::planning::placed_models::PlacedModels;
+use crate::cluster_model::{ClusterModel, Unmet};
+use crate::scenario::Down;
+use crate::scenario::{Scenario, Sought};
+use std::sync::{Arc, OnceLock};
+
+/// The models in which some goals were sought, and the facts that limit all their verdicts.
+#[derive(Debug)]
+pub(crate) struct SearchSpace {
+    /// One model for each placement of the keys on the ring.
+    pub(crate) placed: PlacedModels,
+    /// Whether the check began in the middle of a saved run, and so covers only the continuations
+    /// of that run.
+    pub(crate) has_past: bool,
+    /// The events that should happen in some run, but for which no run was found. Each comes with
+    /// the choice of down nodes under which it is missing. `searching/follow_ups.rs` sets this.
+    pub(crate) unmet: OnceLock<Vec<(Down, Unmet)>>,
+}
+
+impl SearchSpace {
+    pub(crate) fn new(placed: PlacedModels, has_past: bool) -> Arc<SearchSpace> {
+        Arc::new(SearchSpace { placed, has_past, unmet: OnceLock::new() })
+    }
+
+    /// The model in which the keys lie as the scenario names them.
+    pub(crate) fn model(&self) -> &ClusterModel {
+        &self.placed.models[0]
+    }
+
+    pub(crate) fn scenario(&self) -> &Scenario {
+        self.model().scenario()
+    }
+
+    /// The outcome that the models seek, or `None` if they evaluate properties.
+    pub(crate) fn sought(&self) -> Option<Sought> {
+        self.scenario().sought
+    }
+
+    pub(crate) fn unmet(&self) -> &[(Down, Unmet)] {
+        self.unmet.get().map_or(&[], Vec::as_slice)
+    }
+}

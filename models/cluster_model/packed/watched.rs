@@ -1,0 +1,41 @@
+//! What a packed model has seen in all its searches, even in steps that a search has discarded.
+
+use super::Packed;
+use crate::model::space::{DEVIATED, FALSE_REFUSAL};
+use crate::state::event::Handled;
+use dynamo_engine::Marks;
+use std::sync::atomic::Ordering;
+
+impl Packed {
+    /// Returns how many node steps the searches of this model have run for the extra requests (*probes*)
+    /// that test availability.
+    pub fn probes(&self) -> u64 {
+        self.model.probed.load(Ordering::Relaxed)
+    }
+
+    /// Records a node step that ran outside this model, for example in a Stateright actor. this model then
+    /// includes the step's node state and messages when it checks that late responses have no effect,
+    /// which message pruning assumes.
+    pub fn note_step(&self, node: usize, step: &Handled) {
+        self.pack_host(node, &step.host);
+        step.sent.iter().for_each(|it| _ = self.pack_envelope(it));
+    }
+
+    /// Returns flags for two violations that any search of this model may have seen: a step that violates
+    /// `refines`, and a refused put that took effect. this model records both itself, so the result also
+    /// covers steps whose flags a search has discarded.
+    pub fn violated_premises(&self) -> Marks {
+        let has_false_refusal = self.has_false_refusal.load(Ordering::Relaxed);
+        Marks(
+            u32::from(self.has_deviated()) << DEVIATED
+                | u32::from(has_false_refusal) << FALSE_REFUSAL,
+        )
+    }
+}
+
+/// Keeps only those flags of `marks` that report a violated assumption about the protocol code,
+/// such as a step that violates `refines`. Clears the coverage flags, which say which protocol
+/// mechanisms a run has used.
+pub fn premise_marks(marks: Marks) -> Marks {
+    Marks(marks.0 >> FALSE_REFUSAL << FALSE_REFUSAL)
+}

@@ -1,0 +1,73 @@
+//! Says which shortcuts of the checker a scenario rules out.
+
+use super::{Faults, Scenario};
+
+/// Each field names the feature of a scenario that prevents one shortcut, for use in messages.
+pub struct Obstacles {
+    /// The feature that prevents a search of the abstraction, the over-approximating model.
+    pub to_abstraction: Option<&'static str>,
+    /// The feature that prevents the symmetry reduction between identical clients.
+    pub to_symmetry: Option<&'static str>,
+    /// The feature that prevents the use of Stateright's plain `ActorModel` of nodes and clients.
+    pub to_plain_actors: Option<&'static str>,
+}
+
+impl Scenario {
+    /// Returns the features of this scenario that rule out shortcuts of the checker.
+    ///
+    /// The patterns below list every field on purpose. A new field then causes a compile error, so
+    /// its author must decide which shortcuts it rules out.
+    pub fn obstacles(&self) -> Obstacles {
+        let Scenario {
+            // These fields change only the output.
+            title: _,
+            note: _,
+            tier: _,
+            questions: _,
+            spelling: _,
+            // These fields select models and goals, and do not change what a step does. An outcome
+            // is searched in a separate model, which never uses symmetry.
+            search: _,
+            f: _,
+            reaches: _,
+            expect: _,
+            outcomes: _,
+            sought: _,
+            // Each shortcut has its own conditions on these fields.
+            schedule: _,
+            batches: _,
+            cart: _,
+            cluster: _,
+            placement: _,
+            setup: _,
+            clients: _,
+            past: _,
+            membership: _,
+            expiry: _,
+            waits,
+            faults,
+        } = self;
+        let Faults {
+            // Each shortcut has its own conditions on these fields too.
+            budgets: _,
+            total: _,
+            restored_disks: _,
+            disk_check: _,
+            skewed_clocks: _,
+            zone_cuts: _,
+            lost_zone: _,
+            lasting,
+            late_puts,
+            down,
+        } = faults;
+        let after = (!waits.is_empty()).then_some("`after`");
+        let lasting = lasting.then_some("lasting faults");
+        let late_puts = late_puts.then_some("late puts");
+        let down = (!down.is_none()).then_some("`down`");
+        Obstacles {
+            to_abstraction: late_puts,
+            to_symmetry: after.or(late_puts),
+            to_plain_actors: after.or(lasting).or(down).or(late_puts),
+        }
+    }
+}

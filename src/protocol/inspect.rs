@@ -1,0 +1,12 @@
+//! Lets the model checker and the proofs look inside a node, and forget parts of its state.
+
+pub use crate::node::base::entries::read_first;
+pub use crate::node::base::suffice;
+pub use crate::node::pages::{Heading, expects_in_page, headings};
+pub use crate::node::queries::{
+    forget_confirmations, forget_peers_behind, heard_of_peers, with_config,
+};
+pub use crate::node::reap::{Vote, votes};
+pub use crate::node::requests::forget::{forget_request, forget_spent_origins, has_spent_origin};
+pub use crate::node::rollback::doubted_with;
+pub use crate::node::unfinished::{Unfinished, stale_cache, unfinished};
