@@ -14,8 +14,6 @@
 //! | `search/` | runs Stateright's checkers, and our engine on the actors |
 //! | `plain/` | a second model, with clients as actors too, whose states tests compare with the cluster model |
 
-#![warn(missing_docs)]
-
 pub mod json;
 pub mod message;
 pub mod model;

@@ -36,6 +36,7 @@ pub mod application;
 pub mod check;
 #[cfg(feature = "stateright")]
 mod explorer;
+#[doc(hidden)]
 mod guarantees;
 mod ideal_store;
 #[cfg(feature = "stateright")]

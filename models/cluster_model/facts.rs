@@ -2,20 +2,12 @@
 //! alone decides a property, and how its states read in the user's words.
 
 use crate::model::placements::Placements;
-use crate::model::query::Exploration;
-use crate::model::space::DEVIATED;
-use crate::packed::Packed;
 use crate::rules::ClusterModel;
-use crate::state::event::Handled;
-use crate::state::{Action, State};
-use crate::subsets::bounded::Bounded;
-use crate::trace::{Refuted, Step, Trace};
-use dynamo_engine::{Limits, Marks, Progress};
+use crate::state::State;
+use crate::trace::Trace;
 use dynamo_protocol::ids::{NodeId, Value};
 use dynamo_protocol::words::listed;
 use dynamo_scenario::{Property, Scenario};
-use std::collections::BTreeMap;
-use std::sync::atomic::Ordering;
 
 /// Looks for a step of the scenario's `setup` that is impossible for some placement of the keys on
 /// the ring. Returns the text of the first such step, and the run up to that step.

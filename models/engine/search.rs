@@ -32,6 +32,7 @@ pub struct Search<'a, Q> {
 pub trait Query {
     /// The result of a search.
     type Answer;
+    /// The state space that a search of this model visits.
     type Space: Space;
 
     /// Computes the answer by calling `search` once for each pass. A pass is one search of one

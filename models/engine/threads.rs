@@ -10,11 +10,13 @@ use std::thread;
 pub struct Threads(usize);
 
 impl Threads {
+    /// Uses this many threads, or one for each core if `threads` is `None`.
     pub fn new(threads: Option<NonZero<usize>>) -> Threads {
         let cores = || thread::available_parallelism().unwrap_or(NonZero::<usize>::MIN);
         Threads(threads.unwrap_or_else(cores).get())
     }
 
+    /// The number of threads.
     pub fn size(self) -> usize {
         self.0
     }

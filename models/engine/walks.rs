@@ -16,8 +16,11 @@ const LOOK_EVERY: u64 = 16;
 /// One run from the initial state. It checks the invariants in every state.
 #[non_exhaustive]
 pub struct Walk<'a, S: Space> {
+    /// The state space in which the walk moves.
     pub space: &'a S,
+    /// The state that the walk has reached.
     pub state: S::State,
+    /// The actions that have led to `state`.
     pub actions: Vec<S::Action>,
     /// The properties that this run has not violated so far.
     pub open: Vec<Property>,
@@ -27,6 +30,7 @@ pub struct Walk<'a, S: Space> {
 }
 
 impl<'a, S: Space> Walk<'a, S> {
+    /// Starts a walk that looks for violations of the properties `open`.
     pub fn new(space: &'a S, open: Vec<Property>) -> Self {
         let state = space.initial();
         let mut walk = Walk { space, state, actions: Vec::new(), open, refuted: Vec::new() };

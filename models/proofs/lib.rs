@@ -20,8 +20,6 @@
 //! # Ok::<(), dynamo_proofs::SolverError>(())
 //! ```
 
-#![warn(missing_docs)]
-
 mod invariants;
 mod ivy;
 mod prove;

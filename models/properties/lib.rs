@@ -21,7 +21,6 @@
 //! writes that no answer can depend on any more, so it has its own history. `tests/clients.rs`
 //! compares it with the other two.
 
-#![warn(missing_docs)]
 #![no_std]
 
 extern crate alloc;

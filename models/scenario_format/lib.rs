@@ -73,8 +73,6 @@
 //! have the defaults shown above. A budget is 0 unless it is given. [`Mechanism`] has the names for
 //! `reaches`.
 
-#![warn(missing_docs)]
-
 mod after;
 mod applications;
 mod cart;

@@ -30,7 +30,7 @@ use dynamo_transport::codec::Frame;
 use dynamo_transport::encryption::Secrets;
 use dynamo_transport::inquiry::Horizons;
 use dynamo_transport::scan::{Copies, MAX_OBJECTS, Page, Scan, Span};
-use dynamo_transport::status::Digests;
+use dynamo_transport::status::{Digests, KEPT_DISKS};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -98,6 +98,7 @@ impl Bulk {
         Bulk::connect_to(book.cluster(), &book.nodes(0), secrets, timeout)
     }
 
+    /// Like [`Bulk::connect`], but skips the nodes that do not belong to `cluster`.
     pub fn connect_to(
         cluster: Option<LayoutHash>,
         nodes: &[SocketAddr],
@@ -178,6 +179,8 @@ impl Bulk {
         self.scan_within(span, &mut Horizons::without(self.members().into_keys()))
     }
 
+    /// Like [`Bulk::scan`], for a scan that takes several calls. `horizons` remembers how far each
+    /// node's data reached when the scan began. Keys that were created later may be omitted.
     pub fn scan_within(&mut self, span: &Span, horizons: &mut Horizons) -> Result<Copies> {
         if let Some((node, _)) = self.only {
             return self.scan_one(node, span, horizons);
@@ -185,22 +188,20 @@ impl Bulk {
         let (deadline, mut waits_for_all) = (Instant::now() + self.timeout, self.absent.is_empty());
         loop {
             let copies = self.scan_once(span, horizons)?;
-            let mut names = self.absent.iter().map(|node| self.name(*node)).collect::<Vec<_>>();
+            let names = self.absent.iter().map(|node| self.name(*node)).collect::<Vec<_>>();
             if let Some(copies) = copies {
                 self.missed.extend(names);
                 return Ok(copies);
             }
-            let lost = |node: &NodeId| {
-                format!(
-                    "and {} has lost a disk since the cluster was last seen whole",
-                    self.name(*node)
-                )
+            let lost = if self.lost.is_empty() {
+                ""
+            } else {
+                "a disk may have been lost since the cluster was last seen whole; "
             };
-            names.extend(self.lost.iter().map(lost));
             let has_changed = self.refresh();
             ensure!(
                 has_changed || !waits_for_all || Instant::now() < deadline,
-                "writes could be missing, because these nodes are down or refilling: {}; see `dynamo status`",
+                "writes could be missing, because these nodes are down or refilling: {}; {lost}see `dynamo status`",
                 names.join(" ")
             );
             (self.absent, waits_for_all) = (BTreeSet::new(), true);
@@ -250,14 +251,20 @@ impl Bulk {
         Ok((absent.union(&self.lost).count() < holders.into()).then_some(copies))
     }
 
-    /// Returns the members that are not absent, and do not confirm that they have lost no disk since
-    /// the cluster was last whole.
+    /// Returns the members that may know of a disk loss since the cluster was last whole. It omits
+    /// the absent members.
     fn lost_disks(&mut self) -> Result<BTreeSet<NodeId>> {
         let (nonce, mut lost) = (rand::random(), BTreeSet::from_iter(self.members().into_keys()));
+        // A cluster that has always had only N members has no fallbacks, and so no hints to lose.
+        let layout = self.membership.current();
+        if lost.len() <= layout.n().into() && self.membership.view().version == 0 {
+            return Ok(BTreeSet::new());
+        }
         lost.retain(|node| !self.absent.contains(node));
         let examine = |node: &NodeId| (*node, Frame::Examine { nonce, digests: Digests::Layout });
         for (node, answer) in self.ask(nonce, lost.iter().map(examine).collect())? {
-            if matches!(answer, Frame::Examined { status, .. } if !status.has_lost_disk()) {
+            if matches!(answer, Frame::Examined { status, .. } if status.counters.contains_key(KEPT_DISKS))
+            {
                 lost.remove(&node);
             }
         }
@@ -278,6 +285,7 @@ impl Bulk {
         Ok(answers.filter_map(|(node, page)| Some((node, horizons.answer(page)?))).collect())
     }
 
+    /// Sends each member in `requests` its scan request, and returns the pages that arrive in time.
     pub fn ask_pages(
         &mut self,
         requests: BTreeMap<NodeId, Scan>,

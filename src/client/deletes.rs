@@ -41,7 +41,7 @@ impl Client {
 /// delete is not applied.
 fn context_of(read: Result<Read, ClientError>) -> Result<Context, PutError> {
     let cause = match read {
-        Ok(read) if read.is_in_doubt() => "no owner of the key answered".into(),
+        Ok(read) if read.misses_owners() => "no owner of the key answered".into(),
         Ok(Read::Found { context, .. } | Read::NotFound { context, .. }) => return Ok(context),
         Ok(Read::QuorumUnavailable { got, need }) => {
             format!("only {got} of {need} replicas answered")

@@ -9,7 +9,7 @@ use super::outgoing::Outgoing;
 use super::watch::{Event, Watch};
 use super::{Batch, Candidates, Client, ClientError, Count, Key, Quorum, Read, outcome};
 use dynamo_protocol::ids::RequestId;
-use dynamo_protocol::message::{Answer, Operation, Refusal, Request};
+use dynamo_protocol::message::{Answer, Operation, Request};
 use dynamo_transport::codec::Frame;
 use std::collections::BTreeMap;
 use std::io;

@@ -47,6 +47,12 @@ impl Read {
         matches!(self, Read::NotFound { deletes, replicas, .. }
             if deletes.is_empty() && are_fallbacks(replicas))
     }
+
+    /// Returns whether only fallbacks answered, whatever they had. The owners may have further
+    /// values, which a write with this read's context does not replace.
+    pub fn misses_owners(&self) -> bool {
+        matches!(self, Read::Found { replicas, .. } | Read::NotFound { replicas, .. } if are_fallbacks(replicas))
+    }
 }
 
 /// Whether only fallbacks have answered.

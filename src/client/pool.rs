@@ -5,13 +5,10 @@ pub use crate::routing::SharedTable;
 pub use dynamo_transport::inquiry::Horizons;
 
 use crate::system;
-use crate::{Bulk, Client, Secrets, distinct};
-use dynamo_protocol::ids::NodeId;
+use crate::{Client, distinct};
 use dynamo_protocol::membership::LayoutHash;
-use dynamo_transport::scan::{Copies, Page, Scan, Span};
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 /// Replaces the client's list of given nodes, and makes the first one the preferred node. If
 /// `nodes` is empty, all requests fail.

@@ -21,7 +21,7 @@ pub(super) struct Sessions {
     forgotten: BTreeMap<SocketAddr, ClientId>,
     /// Whether the present batch of puts has ids to exceed (`Put::after`). Such puts have their own
     /// sessions. Other puts would otherwise inherit their sequence numbers, and a Redis gateway
-    /// would take these for timestamps.
+    /// would take these for timestamps (`src/tools/redis_gateway/order.rs`).
     pub(super) is_ordered: bool,
 }
 

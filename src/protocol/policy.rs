@@ -14,7 +14,7 @@ macro_rules! decisions {
         /// `policy.rs` describe each choice.
         #[derive(Clone, Copy, Debug)]
         pub enum Wrong {
-            $($($Wrong,)+)*
+            $($(#[doc = concat!("`", $decision, " = ", $choice, "`")] $Wrong,)+)*
         }
 
         impl Policy {

@@ -97,9 +97,12 @@ impl Status {
 /// puts.
 pub const DISK_FULL: &str = "disk-full";
 
-/// The name of a counter that appears in a node's status if the node has lost a disk, which may have
-/// held hints, and the cluster is not known to have been whole since.
+/// The name of a counter that appears in a node's status if the node knows of a lost disk, which may
+/// have held hints, and the cluster is not known to have been whole since.
 pub const LOST_DISK: &str = "lost-disk";
+
+/// The opposite of [`LOST_DISK`], in answers to [`Digests::Layout`]. A node of 0.1.7 reports neither.
+pub const KEPT_DISKS: &str = "kept-disks";
 
 /// The name of a counter that appears in a node's status while it reaches too few nodes for its
 /// quorums.

@@ -4,7 +4,7 @@
 
 #![cfg(feature = "verify")]
 
-use dynamo_models::check::{Check, Verdict};
+use dynamo_models::check::Check;
 use dynamo_models::cluster_model::{Action, ClusterModel, Host, Phase, Puts, State};
 use dynamo_models::scenario::{Museum, Property, Scenario, Versioning};
 use dynamo_models::search::Limits;

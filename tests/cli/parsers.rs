@@ -4,10 +4,10 @@
 
 use crate::support::{Cluster, dynamo, dynamo_in, out, patient, root};
 use dynamo::Scenario;
-use dynamo::trace::{TraceFile, replay_on_core};
 use dynamo_cli::export::Import;
 use dynamo_fixtures::mutate::Mutator;
 use dynamo_fixtures::sample::seeds;
+use dynamo_models::trace::{TraceFile, replay_on_core};
 use dynamo_protocol::versions::Versioning;
 use dynamo_testbed::histories::{Assumed, History};
 use dynamo_transport::encryption::{Role, Secret, Secrets};

@@ -276,7 +276,7 @@ fn a_scan_counts_a_lost_disk_as_missing_until_the_cluster_was_seen_whole() {
     assert_eq!(cluster.succeeds("keys").lines().count(), KEYS);
     cluster.stop(3);
     let said = cluster.exits(1, "keys --timeout-ms 500");
-    assert!(said.contains("n3 and n2 has lost a disk"), "{said}");
+    assert!(said.contains("n3; a disk may have been lost"), "{said}");
 
     cluster.restart(3);
     cluster.succeeds("status --wait 60");
@@ -284,6 +284,60 @@ fn a_scan_counts_a_lost_disk_as_missing_until_the_cluster_was_seen_whole() {
     cluster.restart(2);
     cluster.stop(3);
     assert!(cluster.succeeds("keys --timeout-ms 1500").contains("read without n3"));
+}
+
+#[test]
+fn a_scan_counts_a_member_that_was_declared_down_as_a_lost_disk() {
+    let mut cluster = filled(4);
+    cluster.kill(3);
+    for words in [&["leave", "n3"][..], &["commit"], &["down", "n3"]] {
+        cluster.obeyed(0, words);
+    }
+    wait_until("the change ends", || cluster.are_in_layout(&[0, 1, 2], 1));
+    cluster.stop(2);
+    let said = cluster.exits(1, &format!("keys --timeout-ms 500 --node {}", cluster.address(0)));
+    assert!(said.contains("n2; a disk may have been lost"), "{said}");
+}
+
+#[test]
+fn a_delete_or_a_replacement_needs_an_owner_of_the_key() {
+    let mut cluster = Cluster::start_plan(&Plan {
+        nodes: 2,
+        request_timeout_ms: 200,
+        cluster: Settings::new(1, 1, 1),
+        ..Plan::default()
+    });
+    let (ring, key) = (Ring::new(cluster.members(0).membership.current()), Key::from("k"));
+    let owner = ring.preference_list(&key).primaries()[0].0 as usize;
+    cluster.succeeds("put k old");
+    cluster.kill(owner);
+    let mut client = cluster.client(1 - owner);
+    wait_until("a hint", || client.put(&key, "new".into(), None).is_ok());
+    assert!(client.delete(&key, None).unwrap_err().to_string().contains("no owner"));
+    for write in ["delete k", "put k newer --replace"] {
+        let said = cluster.exits(1, &format!("{write} --node {}", cluster.address(1 - owner)));
+        assert!(said.contains("no owner of the key answered"), "{said}");
+    }
+    for table in ["hints", "transfers"] {
+        assert_eq!(cluster.admin(1 - owner, &[table]).0, Some(1), "{table}");
+    }
+}
+
+#[test]
+fn a_restore_keeps_the_request_of_each_sibling() {
+    let cluster = Cluster::start(1, 1, 1, 1);
+    let siblings = || match cluster.client(0).get(&"k".into()).unwrap() {
+        Read::Found { siblings, .. } => std::collections::BTreeSet::from_iter(siblings),
+        other => panic!("{other:?}"),
+    };
+    for words in ["put k a", "put k b", "export backup"] {
+        cluster.succeeds(words);
+    }
+    let before = siblings();
+    cluster.succeeds("delete k");
+    cluster.succeeds("restore backup");
+    assert_eq!(siblings(), before);
+    import(&cluster, 64, "\n");
 }
 
 #[test]

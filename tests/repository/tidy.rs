@@ -248,6 +248,19 @@ fn nothing_is_deprecated() {
 }
 
 #[test]
+fn no_module_is_called_internal_and_only_whole_modules_are_hidden() {
+    let mut wrong = Vec::new();
+    for (path, text) in all_files() {
+        let code = bare(&text);
+        let is_module = |item: &str| item.lines().take(2).any(|line| has_word(line, "mod"));
+        if has_word(&code, "mod internal") || !code.split("#[doc(hidden)]").skip(1).all(is_module) {
+            wrong.push(format!("{path}: export the item plainly, or move it into a hidden module"));
+        }
+    }
+    demand_none(wrong);
+}
+
+#[test]
 fn the_file_tree_is_the_module_tree() {
     let wrong = all_files().filter(|(_, text)| has_path_attribute(text));
     demand_none(

@@ -56,7 +56,7 @@ fn spray(socket: &UdpSocket, node: SocketAddr) {
     *damaged.last_mut().unwrap() ^= 1;
     let mut version = honest.clone();
     version[3] = 99;
-    let mut malformed = [&honest[..], b"trailing"].concat();
+    let mut malformed = [&honest[..HEADER_BYTES], b"\xff is no frame"].concat();
     reseal(&mut malformed);
     let mut bad_fragment = honest.clone();
     bad_fragment[16] = 9;

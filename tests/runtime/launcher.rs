@@ -332,6 +332,9 @@ fn a_put_replaces_only_what_its_own_terminal_has_shown() {
     user.run(&["put", "cart", "old"]);
     user.run(&["get", "cart"]);
     assert_eq!(contexts(user.folder.path()), 0, "a get into a pipe saves nothing");
+    let into = user.folder.path().join("into");
+    user.run_on(&mine, &["get", "cart", "--into", into.to_str().unwrap()]);
+    assert_eq!(contexts(user.folder.path()), 0, "the terminal has shown no value");
     user.run_on(&mine, &["get", "cart"]);
     let (_, said) = user.run(&["put", "cart", "script"]);
     assert!(said.contains("blind") && said.contains("--context FILE"), "{said}");
@@ -399,8 +402,8 @@ fn a_write_with_a_named_context_replaces_only_what_that_get_has_read() {
     with_context(&["get", "cart", "--json"]);
     assert_eq!(with_context(&["get", "cart"]).0, Some(2));
     assert_eq!(with_context(&["delete", "cart"]).0, Some(1));
-    assert!(with_context(&["put", "cart", "third"]).1.contains("blind"));
-    assert_eq!(user.values("cart"), ["new", "other", "third"]);
+    assert_eq!(with_context(&["put", "cart", "third"]).0, Some(1));
+    assert_eq!(user.values("cart"), ["new", "other"]);
 }
 
 #[test]

@@ -182,7 +182,7 @@ fn new_quorums_outlast_restarts_lost_disks_and_joins() {
     assert!(cluster.succeeds("admin plan").contains("a get can miss an acknowledged put"));
     cluster.succeeds("admin replication --n 3 --r 1 --w 3");
     cluster.kill(2);
-    assert!(cluster.exits(1, "admin commit").contains("n2 does not answer"));
+    assert!(cluster.exits(1, "admin commit").contains("no answer from n2"));
     cluster.restart(2);
     cluster.succeeds("admin commit --wait");
     wait_until("the change ends", || cluster.are_in_layout(&[0, 1, 2], 1));

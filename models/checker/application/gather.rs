@@ -20,8 +20,8 @@ use super::search::{Searches, queries};
 use crate::check::Status;
 use crate::guarantees::proved::theorems_for;
 use crate::ideal_store::{Bounds, Rule};
-use crate::scenario::{Down, is_calm};
-use crate::scenario::{FaultCounts, Faults, MAX_STEPS, Property, Scenario, Versioning};
+use crate::scenario::is_calm;
+use crate::scenario::{FaultCounts, MAX_STEPS, Property, Scenario, Versioning};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum number of requests of one client on the ideal store. A client that sends more is

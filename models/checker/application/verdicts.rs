@@ -18,7 +18,7 @@ use crate::check::{CheckError, Deadline, Report};
 use crate::cluster_model::ClusterModel;
 use crate::cluster_model::numbers::counted;
 use crate::ideal_store::Bounds;
-use crate::scenario::{Down, is_calm};
+use crate::scenario::is_calm;
 use crate::scenario::{Fault, FaultCounts, Scenario, Versioning};
 use crate::search::{Exploration, Stopped};
 use crate::trace::Trace;

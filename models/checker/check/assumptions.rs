@@ -6,8 +6,8 @@
 //! matters for only some properties and some lines of `[outcomes]`.
 
 use super::Finding;
-use crate::scenario::{Down, names_request, sought_line};
-use crate::scenario::{Ending, Fault, Kind, Property, Scenario, SetupStep};
+use crate::scenario::{Ending, Fault, Kind, Scenario, SetupStep};
+use crate::scenario::{names_request, sought_line};
 
 /// Something that can happen in a real cluster, but that a verdict assumes not to happen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,7 +6,6 @@
 //! happen any number of times. `tests/falsifier/` and `models/tests/checker/proved.rs` try to refute the rules.
 
 use super::Promise;
-use crate::scenario::Down;
 use crate::scenario::{Cluster, Fault, Property, Quorum, Scenario, Settings};
 use dynamo_proofs::refinement::Outside;
 

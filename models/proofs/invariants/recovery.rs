@@ -8,9 +8,10 @@
 use super::work::is_awaited_hint;
 use dynamo_protocol::door::{Effect, Effects, Input, Note, Timer};
 use dynamo_protocol::ids::{Key, NodeId};
+use dynamo_protocol::inspect::Flag;
 use dynamo_protocol::inspect::{Unfinished, doubted_with, unfinished};
 use dynamo_protocol::message::{Answer, AnyLayout, Message, SameLayout};
-use dynamo_protocol::node::{Flag, Node};
+use dynamo_protocol::node::Node;
 use dynamo_protocol::store::{Missing, Record, RecordKey};
 
 /// One step of a running node.

@@ -10,12 +10,12 @@ use crate::ivy::Element;
 use dynamo_protocol::config::Quorum;
 use dynamo_protocol::door::{Effect, Input, Timer};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
+use dynamo_protocol::inspect::Flag;
+use dynamo_protocol::inspect::{Layouts, OpenRequest};
 use dynamo_protocol::merkle::Hash;
 use dynamo_protocol::message::{
     Answer, AnyLayout, Message, Operation, RefillId, Request, SameLayout,
 };
-use dynamo_protocol::node::Flag;
-use dynamo_protocol::node::{Layouts, OpenRequest};
 use dynamo_protocol::ring::Position;
 use dynamo_protocol::store::{Record, RecordKey};
 use dynamo_protocol::versions::{Actor, Incarnation, Object};

@@ -9,9 +9,10 @@
 use super::facts::Side;
 use super::{Deviation, Observed, Step};
 use dynamo_protocol::ids::{Key, NodeId};
+use dynamo_protocol::inspect::Layouts;
 use dynamo_protocol::inspect::{Heading, headings};
 use dynamo_protocol::membership::View;
-use dynamo_protocol::node::{Layouts, Node};
+use dynamo_protocol::node::Node;
 use dynamo_protocol::store::{Missing, Record, RecordKey, Store};
 use std::collections::BTreeSet;
 

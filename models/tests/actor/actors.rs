@@ -4,7 +4,7 @@
 
 use crate::named;
 use crate::{is_thorough, suite_up_to};
-use dynamo_models::check::{Check, CheckError, Encoding, Engine, Outcome, Report, Status, Verdict};
+use dynamo_models::check::{Check, CheckError, Encoding, Engine, Outcome, Report, Status};
 use dynamo_models::cluster_model::{ClusterModel, Disk, Envelope, Kind};
 use dynamo_models::scenario::Scenario;
 use dynamo_models::search::Limits;

@@ -3,7 +3,7 @@
 
 use dynamo_models::analyses::generator::draws::{Draw, draws, pairs};
 use dynamo_models::analyses::generator::{SCENARIOS, sample};
-use dynamo_models::check::{Status, Verdict};
+use dynamo_models::check::Status;
 use dynamo_models::scenario::SCHEMA;
 use dynamo_models::scenario::{Fault, Move, Property, Scenario};
 use dynamo_models::trace::{Trace, TraceFile, replay_on_core};

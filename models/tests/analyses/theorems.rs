@@ -4,7 +4,7 @@ use crate::{is_whole, sampled};
 use dynamo_models::analyses::theorems::{
     Broken, Configuration, Effort, Gets, LECTURE, PROPERTIES, Row, Theorem, required,
 };
-use dynamo_models::check::{Check, Verdict};
+use dynamo_models::check::Check;
 use dynamo_models::scenario::{Fault, FaultCounts, Faults, Property, Quorum, Switch};
 use dynamo_models::search::Limits;
 use std::collections::BTreeSet;

@@ -3,7 +3,7 @@
 
 use crate::is_thorough;
 use crate::scenario;
-use dynamo_models::check::{Check, Report, Runs, Status, Verdict};
+use dynamo_models::check::{Check, Report, Runs, Status};
 use dynamo_models::cluster_model::{Bound, Bounded};
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::{Limits, ProcessMemory};

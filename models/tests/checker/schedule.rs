@@ -4,7 +4,7 @@
 use crate::named;
 use crate::scenario;
 use dynamo_models::check::schedule;
-use dynamo_models::check::{Check, Engine, Method, Report, Status, Verdict, refutes};
+use dynamo_models::check::{Check, Engine, Method, Report, Status, refutes};
 use dynamo_models::scenario::{Batches, Property, Scenario};
 use dynamo_models::search::Limits;
 use dynamo_models::trace::{Found, counterexample};

@@ -3,7 +3,7 @@
 
 use dynamo_models::analyses::generator::draws::Draw;
 use dynamo_models::analyses::generator::sample;
-use dynamo_models::check::{Check, Report, Verdict};
+use dynamo_models::check::{Check, Report};
 use dynamo_models::cluster_model::{Action, ClusterModel};
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_protocol::door::Timer;

@@ -3,7 +3,7 @@
 //! property that cannot fail would prove nothing.
 
 use crate::{GOLDEN, SUITE, all_up_to, is_whole};
-use dynamo_models::check::{Check, Finding, Outcome, Report, Verdict};
+use dynamo_models::check::{Check, Finding, Outcome, Report};
 use dynamo_models::cluster_model::Action;
 use dynamo_models::scenario::{Expectation, Mechanism, Property, Scenario, Tier};
 use dynamo_models::search::Exploration;

@@ -3,7 +3,7 @@
 
 use crate::analyses::verdicts::scenario;
 use crate::{SCENARIOS, named, suite_up_to, thinned};
-use dynamo_models::check::{Method, Outcome, Runs, Status, Verdict, refutes};
+use dynamo_models::check::{Method, Outcome, Runs, Status, refutes};
 use dynamo_models::cluster_model::hashed::fingerprint;
 use dynamo_models::cluster_model::{Bound, Bounded, ClusterModel, Violated};
 use dynamo_models::scenario::{Expectation, Museum, Property, Scenario, Subject};

@@ -5,7 +5,7 @@ use crate::scenario;
 use crate::{is_thorough, is_whole};
 use dynamo_models::check::Status;
 use dynamo_models::scenario::{Choice, Fault, Property, Scenario};
-use dynamo_models::scenario::{Down, reduce, remarks};
+use dynamo_models::scenario::{reduce, remarks};
 use dynamo_models::search::Limits;
 use dynamo_models::trace::{Found, counterexample};
 use rand::seq::IndexedRandom as _;

@@ -1,7 +1,7 @@
 //! Tests scenarios whose nodes start with stored copies (the field `past`). Properties are checked
 //! as if a real run had written those copies.
 
-use dynamo_models::check::{Finding, Status, Verdict};
+use dynamo_models::check::{Finding, Status};
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::Limits;

@@ -3,7 +3,7 @@
 
 use crate::analyses::verdicts::scenario;
 use dynamo_models::analyses::promises::zones::answers;
-use dynamo_models::check::{Check, Encoding, Engine, Outcome, Report, Status, Verdict};
+use dynamo_models::check::{Check, Encoding, Engine, Outcome, Report, Status};
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::cluster_model::placements::Placements;
 use dynamo_models::scenario::{Property, Scenario};

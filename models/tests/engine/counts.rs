@@ -3,7 +3,7 @@
 
 use crate::exact::explore_exactly;
 use dynamo_engine as engine;
-use dynamo_models::check::{Check, Status, Verdict};
+use dynamo_models::check::{Check, Status};
 use dynamo_models::cluster_model::{ClusterModel, Violated};
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::{self, Limits, Marks, Progress, Space, Stopped};

@@ -3,7 +3,7 @@
 //! occur. Other tests here check the coverage counts and the limits of our engines.
 
 use crate::{enough, suite_up_to, thinned};
-use dynamo_models::check::{Check, Engine, Status, Verdict, can_judge_depth_first};
+use dynamo_models::check::{Check, Engine, Status, can_judge_depth_first};
 use dynamo_models::cluster_model::{Action, ClusterModel, Kind};
 use dynamo_models::scenario::{Fault, Property, Scenario};
 use dynamo_models::search::{self, Exploration, Known, Limits, Space};

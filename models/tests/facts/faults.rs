@@ -3,7 +3,6 @@
 use super::fields::{Checked, list, word};
 use super::run::{Nodes, Run};
 use dynamo_models::cluster_model::Action;
-use dynamo_models::scenario::Down;
 use dynamo_models::trace::{Event, Step, model_for};
 use dynamo_protocol::ids::NodeId;
 use serde_json::{Value, json};

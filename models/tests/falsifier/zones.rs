@@ -5,7 +5,7 @@ use super::draw::{self, Rng};
 use super::limits;
 use crate::sampled;
 use dynamo_models::analyses::promises::zones::answers;
-use dynamo_models::check::{Check, Status, Verdict};
+use dynamo_models::check::{Check, Status};
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::{Durability, Faults, Op, ReadRepair, Scenario, Step};
 use rand::SeedableRng as _;

@@ -375,7 +375,8 @@ const ANY: u64 = u64::MAX;
 const UNHEARD_RAISES: u64 = 1 << 20;
 
 /// The amount by which a rollback counter rises. A neighbour that does not vouch reports one less
-/// than it has stored, and that must still be more than the counter of any older disk.
+/// than it has stored, and that must still be more than the counter of any older disk. With a
+/// rise of 1, the report would equal the previous counter.
 const RAISE: u64 = 2;
 
 fn expect_any(base: &mut Base, peers: &BTreeSet<NodeId>) {

@@ -21,8 +21,8 @@ use serde::{Deserialize, Serialize};
 /// The rollback counters that this node has received since its start.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct Witness {
-    /// Has an entry for each peer that has sent a new counter. The value identifies the rollback
-    /// check in which this node has vouched for that counter, if there was one.
+    /// Has an entry for each peer that has sent a new counter. If this node has vouched for that
+    /// counter, the value is the random id of the peer's check of its disk (`life` in `AskMark`).
     pub(super) vouched_in: BTreeMap<NodeId, Option<Incarnation>>,
 }
 

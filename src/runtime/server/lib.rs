@@ -17,8 +17,6 @@
 //! | `storage` | the storage engine: a write-ahead log |
 //! | `trees` | a store whose Merkle trees are in memory |
 //! | `cluster`, `file` | the table `[cluster]`, and files that contain it |
-#![warn(missing_docs)]
-
 pub mod addresses;
 pub mod admin;
 pub mod admission;

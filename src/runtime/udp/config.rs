@@ -262,6 +262,13 @@ impl NodeConfig {
 
     /// Checks that the settings are valid together. The error says what to change.
     pub fn check(&self) -> Result<()> {
+        // The core stores two of its flags under the highest ids.
+        let mut ids =
+            self.nodes.iter().map(|node| node.id).chain(self.joiner.as_ref().and_then(|it| it.id));
+        ensure!(
+            ids.all(|id| id < u64::MAX - 1),
+            "the two highest ids are reserved; use a lower one"
+        );
         self.check_joiner()?;
         self.check_addresses()?;
         for (name, ms) in self.lengths().named().into_iter().chain([("flush-ms", self.flush_ms)]) {
@@ -440,6 +447,7 @@ address = "127.0.0.1:7401"
                 "r = 1\nstrategy = 4",
                 "node.toml:7: strategy is 4: set strategy between 1 and 3",
             ),
+            ("id = 2", "id = 18446744073709551614", "ids are reserved"),
             ("id = 2", "id = 1", "two members have the id"),
             (":7401", ":7400", "two nodes have the address 127.0.0.1:7400"),
             ("\"b\"\ndata", "\"c\"\ndata", "no [[nodes]] entry is called \"c\""),

@@ -19,8 +19,6 @@
 //! | [`config`], `local` | the configuration file; a cluster of child processes on one machine |
 //! | [`faults`], `carrier` | injected packet loss and latency, for tests |
 
-#![warn(missing_docs)]
-
 pub mod carrier;
 pub mod config;
 mod config_file;

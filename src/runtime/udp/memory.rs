@@ -31,9 +31,12 @@ impl Headroom {
     /// needs to start than to run.
     pub(super) fn look(&mut self, start_bytes: u64) {
         let root = Path::new("/");
-        let limits = [dynamo_memory::available(root), dynamo_memory::left_in_process(root)];
-        let (Some(left), Some(used)) = (limits.into_iter().flatten().min(), dynamo_memory::taken())
-        else {
+        let Some(used) = dynamo_memory::taken() else { return };
+        // Under a limit of the process, the allocator can fail long before its pages are all in use.
+        let wanted = start_bytes + 2 * reserve(used);
+        let in_process =
+            dynamo_memory::left_in_process(root).map(|left| allocatable(left.min(wanted)));
+        let Some(left) = in_process.into_iter().chain(dynamo_memory::available(root)).min() else {
             return;
         };
         let next = self.after(left.saturating_sub(start_bytes), used);
@@ -55,7 +58,7 @@ impl Headroom {
 
     /// Returns the next state of a node that uses `used` bytes, and can get `left` bytes more.
     fn after(self, left: u64, used: u64) -> Headroom {
-        let reserve = (used / RESERVE_DIVISOR).clamp(MIN_RESERVE_BYTES, MAX_RESERVE_BYTES);
+        let reserve = reserve(used);
         // A node needs a margin to accept new keys again. Otherwise each freed buffer would change
         // the state.
         let margin = if self == Headroom::AllWrites { 0 } else { reserve / 4 };
@@ -83,6 +86,25 @@ impl Headroom {
             _ => false,
         }
     }
+}
+
+fn reserve(used: u64) -> u64 {
+    (used / RESERVE_DIVISOR).clamp(MIN_RESERVE_BYTES, MAX_RESERVE_BYTES)
+}
+
+/// Returns about the largest size up to `bytes` that the allocator grants now. The block is never
+/// written, so it takes no physical memory.
+fn allocatable(mut bytes: u64) -> u64 {
+    let is_granted = |bytes: u64| {
+        let mut block = Vec::<u8>::new();
+        let result = block.try_reserve_exact(bytes as usize);
+        std::hint::black_box(&block);
+        result.is_ok()
+    };
+    while !is_granted(bytes) {
+        bytes -= bytes.div_ceil(8);
+    }
+    bytes
 }
 
 #[cfg(test)]

@@ -88,6 +88,7 @@ impl Request {
     pub fn refuse_other_sites(&self) -> Option<Response> {
         let local_port = |host: &str| {
             let names = ["127.0.0.1", "[::1]", "localhost"];
+            let host = host.to_ascii_lowercase();
             match names.iter().find_map(|name| host.strip_prefix(name))? {
                 "" => Some(80_u16),
                 rest => rest.strip_prefix(':')?.parse().ok(),

@@ -1,8 +1,6 @@
 //! The `dynamo` command line, with one file for each subcommand (verb). A subcommand parses its
 //! arguments, calls a library and prints the result.
 
-#![warn(missing_docs)]
-
 pub mod bench;
 mod completions;
 pub mod contexts;

@@ -43,8 +43,8 @@ impl Timestamp {
     }
 }
 
-/// Whether the write comes from `SET` or `DEL`. An imported write has the client 0, and a random
-/// sequence number.
+/// Whether the write comes from `SET` or `DEL`. An imported line without a context has the client
+/// 0, and a random sequence number.
 fn has_timestamp(written: &Written) -> bool {
     written.by.client != ClientId(0) && TIMESTAMPS.contains(&written.by.sequence)
 }

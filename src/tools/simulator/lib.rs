@@ -18,8 +18,6 @@
 // | `world/` | the *world*, which is the whole state of a run, and its event loop |
 // | `runs/` | the ways to run a world: one seed, many seeds, the client library, scripts |
 
-#![warn(missing_docs)]
-
 mod base;
 mod file;
 mod parts;

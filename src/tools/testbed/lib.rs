@@ -13,8 +13,6 @@
 //! | `playground` | the real cluster behind the web page |
 //! | `processes` | starts and stops nodes as child processes |
 
-#![warn(missing_docs)]
-
 pub mod audit;
 pub mod histories;
 mod incident;

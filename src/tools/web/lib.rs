@@ -18,8 +18,6 @@
 //!
 //! To add a part to the page, add an arm to [`answer`].
 
-#![warn(missing_docs)]
-
 mod check;
 pub mod cluster;
 mod form;

@@ -19,6 +19,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 pub struct WorkersKey([u8; 32]);
 
 impl WorkersKey {
+    /// Derives the key with which workers prove that they know `secret`.
     pub fn of_secret(secret: &[u8]) -> WorkersKey {
         WorkersKey(blake3::derive_key("dynamo check --workers", secret))
     }

@@ -38,6 +38,7 @@ use timely::worker::Worker;
 /// sends one message to every worker.
 type Parcel = (usize, u64, usize, ByteBuf);
 
+/// One worker's connections to the other workers of a search.
 pub struct Timely {
     index: usize,
     size: usize,

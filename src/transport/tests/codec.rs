@@ -533,3 +533,12 @@ fn incomplete_frames_are_bounded_and_forgotten() {
     assert_eq!(fragments.expire(later + LIMITS.max_age * 2), 1);
     assert_eq!(fragments.bytes(), 0);
 }
+
+#[test]
+fn the_frames_before_an_unreadable_one_are_kept() {
+    let ping = postcard::to_allocvec(&Frame::Ping { nonce: 7 }).unwrap();
+    let unknown_variant = [99, 1, 2];
+    let shared = [&ping[..], &ping, &unknown_variant].concat();
+    assert_eq!(codec::decode_all(&shared), Ok(vec![Frame::Ping { nonce: 7 }; 2]));
+    assert_eq!(codec::decode_all(&unknown_variant), Err(Refused::Malformed));
+}

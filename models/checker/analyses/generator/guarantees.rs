@@ -2,7 +2,6 @@
 //! faults. These rules share no code with the protocol.
 
 use crate::cluster_model::{may_refuse_falsely, uncompared};
-use crate::scenario::Down;
 use crate::scenario::{
     Durability, Expectation, Fault, Move, Property, Quorum, ReadRepair, Scenario, Versioning,
 };

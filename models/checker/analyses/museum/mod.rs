@@ -8,7 +8,7 @@
 mod placement;
 mod reconcile;
 
-use crate::check::{Check, CheckError, Outcome, Report, Verdict};
+use crate::check::{Check, CheckError, Outcome, Report};
 use crate::scenario::{Enumerated, Exhibit, Property};
 use crate::search::{Limits, Progress};
 use crate::trace::{self, Trace};

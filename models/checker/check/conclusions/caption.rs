@@ -8,7 +8,6 @@ use super::conclusion::Conclusion;
 use crate::check::monitor::{broken_in, outcomes_of};
 use crate::check::planning::goal::Goal;
 use crate::check::{Report, Status};
-use crate::cluster_model::ClusterModel;
 use crate::cluster_model::model_like;
 use crate::cluster_model::numbers::counted;
 use crate::scenario::{OPEN, brief_line};

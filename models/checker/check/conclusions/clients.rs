@@ -9,7 +9,7 @@ use crate::guarantees::Promise;
 use crate::guarantees::proved::theorems_for;
 use crate::guarantees::settled::settled;
 use crate::scenario::{Cluster, FaultCounts, Property, Quorum, Scenario, Versioning};
-use crate::scenario::{Down, all_nodes, has_chosen_clients, is_calm};
+use crate::scenario::{all_nodes, has_chosen_clients, is_calm};
 
 /// The warning for a property of which it is not known whether other clients can break it.
 const MAY_BREAK: &str = "other clients may break it: ask `dynamo promises`";

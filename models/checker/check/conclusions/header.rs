@@ -7,7 +7,7 @@ use crate::check::{Report, with_delays};
 use crate::cluster_model::Kind;
 use crate::cluster_model::numbers::counted;
 use crate::scenario::{Batches, Fault, FaultSwitch, Membership, Property, Scenario, Versioning};
-use crate::scenario::{Down, NodeNumbers, Task::Command, Task::Request, is_calm, written};
+use crate::scenario::{NodeNumbers, Task::Command, Task::Request, is_calm, written};
 use dynamo_protocol::ids::NodeId;
 
 /// The text of the row `stamps` if a coordinator may raise the timestamp of a write.

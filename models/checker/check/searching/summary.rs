@@ -364,7 +364,9 @@ pub struct Searched {
     pub kind: &'static str,
     /// The name of the rule (row) in the schedule's table that has asked for this search.
     pub row: &'static str,
+    /// The bound on delays, if the search has one.
     pub delays: Option<u8>,
+    /// The owners of the keys. `None` if all positions on the ring are alike.
     pub placement: Option<String>,
     /// The most states, or steps of random walks, that the schedule has allowed. `None` if
     /// unlimited.
@@ -374,6 +376,7 @@ pub struct Searched {
     pub states: u64,
     /// The number of steps of the extra requests that have tested availability.
     pub probes: u64,
+    /// The wall-clock time of the search.
     pub elapsed: Duration,
     /// The reason why the search has ended.
     pub end: &'static str,

@@ -15,9 +15,9 @@ use crate::refinement::state::{Domain, Fact, Followed, Meaning, State, Tables};
 use crate::refinement::universe::Sort;
 use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::inspect::Layouts;
 use dynamo_protocol::membership::{Command, LayoutHash, Membership};
 use dynamo_protocol::message::{AnyLayout, Message};
-use dynamo_protocol::node::Layouts;
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 

@@ -18,8 +18,8 @@ use crate::refinement::horizons::Horizons;
 use crate::refinement::state::{ANY, Fact, Followed, State};
 use dynamo_protocol::door::{Effect, Input, Note, Start};
 use dynamo_protocol::ids::Key;
+use dynamo_protocol::inspect::{Layouts, OpenRequest};
 use dynamo_protocol::message::{Answer, AnyLayout, Message};
-use dynamo_protocol::node::{Layouts, OpenRequest};
 use dynamo_protocol::ring::Replication;
 use std::collections::BTreeSet;
 

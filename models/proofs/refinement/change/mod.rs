@@ -18,9 +18,9 @@ mod premises;
 
 use super::Step;
 use dynamo_protocol::door::Input;
+use dynamo_protocol::inspect::Layouts;
 use dynamo_protocol::membership::{Command, Membership};
 use dynamo_protocol::message::{AnyLayout, Message};
-use dynamo_protocol::node::Layouts;
 
 impl Step<'_> {
     /// Returns the memberships that the node has during this step, in order. The first is `before`,

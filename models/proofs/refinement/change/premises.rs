@@ -10,9 +10,9 @@ use crate::refinement::facts::Side;
 use dynamo_protocol::config::Quorum;
 use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::{Key, RequestId};
+use dynamo_protocol::inspect::{Flag, Layouts, OpenRequest};
 use dynamo_protocol::membership::{Command, Phase};
 use dynamo_protocol::message::{AnyLayout, Message};
-use dynamo_protocol::node::{Flag, Layouts, OpenRequest};
 use dynamo_protocol::ring::Ring;
 use dynamo_protocol::store::{Missing, Record, RecordKey};
 

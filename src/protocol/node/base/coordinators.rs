@@ -5,12 +5,12 @@
 //! asks the coordinator. A refill asks the owners in its node's layouts, and nodes are at most one
 //! stage apart:
 //!
-//! | stage | some node may not know | so this owner must not coordinate |
-//! |---|---|---|
-//! | moving | the next layout yet | an owner that only gains the key |
-//! | reading | the old layout any more | an owner that loses the key |
+//! - While data moves, some node may not know the next layout yet. So an owner that only gains the
+//!   key must not coordinate.
+//! - In the stage `reading`, some node may already have dropped the old layout. So an owner that
+//!   loses the key must not coordinate.
 //!
-//! In both stages, the owners in the layout that gets read are safe coordinators.
+//! In both stages, the safe coordinators are the owners in the layout that serves reads.
 
 use super::Base;
 use crate::config::Quorum;

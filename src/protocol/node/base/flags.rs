@@ -1,15 +1,15 @@
 //! The flags that a node keeps on its disk. `recovery.rs` describes how they restrict the node.
 //!
 //! On disk, each flag uses the record of a rollback counter (*mark*) that is otherwise unused: a
-//! counter of the node for itself, or for an id near `u64::MAX`, which no configuration file can
-//! give to a node. A new kind of record is a new variant of [`RecordKey`] instead.
+//! counter of the node for itself, or for an id near `u64::MAX`, which a node's configuration
+//! file must not use. A new kind of record is a new variant of [`RecordKey`] instead.
 
 use super::Base;
 use crate::ids::NodeId;
 use crate::store::{Durability, Record, RecordKey, Store};
 
+/// A fact about the node that survives a restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Flag {
     /// No member has confirmed this node's layout since the node lost its disk
     /// (`change/confirmation.rs`).

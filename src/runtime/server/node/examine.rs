@@ -13,8 +13,8 @@ use dynamo_protocol::versions::Versioning;
 use dynamo_transport::cluster::CLUSTER_NAME;
 use dynamo_transport::codec::Frame;
 use dynamo_transport::status::{
-    CUT_OFF, DISK_FULL, DOTTED, DROPS, Digests, FOUNDING_QUORUMS, INDEXING, LEVELS, LOST_DISK,
-    Members, REFILLS_ALL, RIVAL, STORE_ID, Status, UNCONFIRMED, VOUCHED, moved_to,
+    CUT_OFF, DISK_FULL, DOTTED, DROPS, Digests, FOUNDING_QUORUMS, INDEXING, KEPT_DISKS, LEVELS,
+    LOST_DISK, Members, REFILLS_ALL, RIVAL, STORE_ID, Status, UNCONFIRMED, VOUCHED, moved_to,
 };
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -212,10 +212,9 @@ impl Server {
         let quorums = [self.config.settings().r, self.config.settings().w].map(u64::from);
         let quorums = FOUNDING_QUORUMS.into_iter().zip(quorums);
         let has_dots = self.config.versioning() == Versioning::Dotted;
-        // A cluster with only N members has no fallbacks, and so no hints to lose.
-        let has_fallbacks = node.ring().nodes().len() > node.settings().n.into();
         let states = [
-            (LOST_DISK, self.has_lost_disk && has_fallbacks),
+            (LOST_DISK, self.has_lost_disk),
+            (KEPT_DISKS, !self.has_lost_disk && asked.digests == Digests::Layout),
             (DISK_FULL, node.store().is_full()),
             (CUT_OFF, asked.digests != Digests::Layout && self.is_cut_off()),
             (INDEXING, node.is_sweeping()),

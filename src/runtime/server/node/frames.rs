@@ -155,8 +155,9 @@ impl Server {
                 self.send_to(address, &Frame::Obeyed { nonce, result });
             }
             Frame::SeenWhole { nonce } => {
-                // A node that refills may have lost another disk since the sender has looked.
-                self.has_lost_disk &= self.node.is_refilling();
+                // A refill, or a member that is declared down, is a loss that the sender has not seen.
+                let has_down = self.node.membership().is_some_and(|known| !known.down().is_empty());
+                self.has_lost_disk &= self.node.is_refilling() || has_down;
                 self.send_to(address, &Frame::Obeyed { nonce, result: Ok(()) });
             }
             Frame::Reply { .. }

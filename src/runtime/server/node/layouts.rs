@@ -71,6 +71,8 @@ impl Server {
             if was_inside && !self.book.is_inside() {
                 tracing::warn!("{} is no longer a member: it refuses requests", self.me.name);
             }
+            // A change that goes on without a member loses that member's hints.
+            self.has_lost_disk |= !membership.down().is_empty();
             self.gossip.stir(self.now.at);
             self.follow_hosts();
             self.follow_plan();

@@ -15,7 +15,7 @@ use super::Server;
 use crate::delays::Lengths;
 use dynamo_protocol::door::{Input, Timer};
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
-use dynamo_protocol::message::{AnyLayout, Message, Role, SameLayout};
+use dynamo_protocol::message::{AnyLayout, Message, Role};
 use dynamo_transport::alias::INTRODUCTION;
 use dynamo_transport::codec::{self, Frame};
 use dynamo_transport::round_trip::RoundTrip;

@@ -15,8 +15,6 @@
 //! | `words` | says what a step is |
 //! | [`format`](mod@format) | the format of the files |
 
-#![warn(missing_docs)]
-
 mod answers;
 pub mod files;
 pub mod format;

@@ -75,6 +75,11 @@ impl Contexts {
         Contexts { file, is_named: named.is_some(), nodes, key: key.into() }
     }
 
+    /// Keeps the context only if the user has named its file.
+    pub(crate) fn only_named(self) -> Contexts {
+        Contexts { file: self.file.filter(|_| self.is_named), ..self }
+    }
+
     pub(crate) fn are_kept(&self) -> bool {
         self.file.is_some()
     }

@@ -125,6 +125,8 @@ pub struct Import {
     first: u64,
     /// The number of lines read so far.
     pub lines: u64,
+    /// Whether a line that is not blank was read.
+    pub has_text: bool,
     /// The number of keys read since the last header line or end line.
     keys: u64,
     /// Whether the reader is between an export's header line and its end line.
@@ -133,7 +135,7 @@ pub struct Import {
 
 impl Import {
     pub fn new(file: Box<dyn BufRead>, versioning: Versioning, first: u64) -> Import {
-        Import { file, versioning, first, lines: 0, keys: 0, is_open: false }
+        Import { file, versioning, first, lines: 0, has_text: false, keys: 0, is_open: false }
     }
 
     /// Reads the next batch of keys, and returns it with a flag that says whether more follow.
@@ -162,6 +164,7 @@ impl Import {
         if text.is_blank() {
             return Ok(text.length);
         }
+        self.has_text = true;
         match text.parse() {
             Ok(Line::Head(_)) if is_open => bail!(incomplete),
             Ok(Line::Head(_)) => (self.keys, self.is_open) = (0, true),

@@ -37,15 +37,16 @@ pub(crate) enum Mode {
 pub(crate) enum Decision {
     /// Merging this object changes the key.
     Write(Object),
-    /// The line has no effect. Some owners may still lack the object, if there is one.
+    /// The line has no effect. The caller still sends the object, if there is one, because some
+    /// owners may lack it.
     Unchanged(Option<Object>),
-    /// The key has a value that the line does not replace.
+    /// A restore without `--replace` leaves the key alone, because it has a newer value.
     Newer,
 }
 
 impl Mode {
     pub(crate) fn decide(self, line: Content, now: &Present, versioning: Versioning) -> Decision {
-        let values = match line {
+        let mut siblings = match line {
             Content::Exported(object)
                 if self == Mode::Import || object.context().descends(&now.context) =>
             {
@@ -54,13 +55,14 @@ impl Mode {
                 }
                 return Decision::Write(object);
             }
-            Content::Exported(object) => {
-                object.siblings().map(|written| written.value.clone()).collect()
-            }
+            // Keep the id of each sibling's request, because the Redis gateway orders by it.
+            Content::Exported(object) => object.siblings().cloned().collect(),
             Content::Plain(values) if self == Mode::Import => return add(&values, now, versioning),
-            Content::Plain(values) => values,
+            Content::Plain(values) => anonymous(&without_tombstone(&values)),
         };
-        let (mut wanted, found) = (without_tombstone(&values), without_tombstone(&now.values));
+        let wanted =
+            without_tombstone(&siblings.iter().map(|written| written.value.clone()).collect());
+        let found = without_tombstone(&now.values);
         if wanted == found {
             return Decision::Unchanged(None);
         }
@@ -68,38 +70,47 @@ impl Mode {
             return Decision::Newer;
         }
         if wanted.is_empty() {
-            wanted.insert(None);
+            siblings = anonymous(&Values::from([None]));
         }
-        Decision::Write(new_versions(&wanted, &now.context, versioning))
+        Decision::Write(new_versions(siblings, &now.context, versioning))
     }
 }
 
 /// Decides an import of a line without a context: it adds the `values` that the key lacks.
 fn add(values: &Values, now: &Present, versioning: Versioning) -> Decision {
-    let (missing, has_value) = (values - &now.values, now.values.iter().any(Option::is_some));
+    let (mut missing, has_value) = (values - &now.values, now.values.iter().any(Option::is_some));
+    // A tombstone without a context would delete nothing, and only become a sibling of the value.
+    if has_value {
+        missing.remove(&None);
+    }
     // Under last-writer-wins, a new version would replace the present value.
     if missing.is_empty() || (has_value && versioning == Versioning::LastWriterWins) {
         return Decision::Unchanged(None);
     }
     // Replace the tombstones of a deleted key, or they would stay as siblings.
     let replaced = if has_value { &versioning.empty_context() } else { &now.context };
-    Decision::Write(new_versions(&missing, replaced, versioning))
+    Decision::Write(new_versions(anonymous(&missing), replaced, versioning))
 }
 
 fn without_tombstone(values: &Values) -> Values {
     values.iter().filter(|value| value.is_some()).cloned().collect()
 }
 
-/// Returns an object with a new version for each of `values`. They replace the versions in `context`.
-/// Each version has a random writer, so that its id is unique.
-fn new_versions(values: &Values, context: &Context, versioning: Versioning) -> Object {
+/// Gives each of `values` the client 0 as its writer, and a random sequence number.
+fn anonymous(values: &Values) -> Vec<Written> {
+    let by = || RequestId { client: ClientId(0), sequence: rand::random() };
+    values.iter().map(|value| Written { by: by(), value: value.clone() }).collect()
+}
+
+/// Returns an object with a new version for each of `siblings`. They replace the versions in `context`.
+/// Each version has a random actor, so that its id is unique.
+fn new_versions(siblings: Vec<Written>, context: &Context, versioning: Versioning) -> Object {
     let empty = versioning.empty_object();
     let mut object = empty.clone();
-    for value in values {
+    for written in siblings {
         let (node, incarnation) = (NodeId(rand::random()), Incarnation(rand::random()));
         let dot = Dot { actor: Actor { node, incarnation, epoch: Epoch(0) }, counter: 1 };
-        let by = RequestId { client: ClientId(0), sequence: rand::random() };
-        let (new, written) = (NewVersion::new(dot, Stamp(0)), Written { by, value: value.clone() });
+        let new = NewVersion::new(dot, Stamp(0));
         object = object.merge(&versioning.put(&empty, context, node, new, written));
     }
     object

@@ -63,6 +63,8 @@ pub(crate) fn run(args: GetArgs) -> Result<ExitCode> {
     let key = Key::from(args.key.as_str());
     let contexts = args.connect.contexts(&args.key);
     contexts.forget();
+    // The terminal does not show the values of `--into`, and the workers of a script share it.
+    let contexts = if args.into.is_some() { contexts.only_named() } else { contexts };
     let nodes = args.connect.find()?;
     let mut client = args.connect.client(&nodes)?;
     client.set_read_level(&args.level);

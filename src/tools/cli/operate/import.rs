@@ -51,8 +51,7 @@ pub(crate) struct ImportArgs {
 /// up. If the cluster uses secrets, the restore needs the members' secrets file.
 #[derive(clap::Args)]
 #[command(after_help = "\
-Exit codes: 0 every key is as in the backup, 1 some keys have a newer value, or a node refuses or does not
-answer, 64 bad usage or input.
+Exit codes: 0 every key is as in the backup, 1 some keys have a newer value, or a node refuses or does not answer, 64 bad usage or input.
 
 Examples:
   dynamo restore backup.jsonl
@@ -123,7 +122,7 @@ fn run(source: &Source, mode: Mode) -> Result<ExitCode> {
     progress.finish_and_clear();
     // Treat input without any line to import as an error. Otherwise `export - | import -` would
     // look successful when the export has failed.
-    let has_lines = import.lines >= source.from_line.max(1);
+    let has_lines = import.has_text && import.lines >= source.from_line.max(1);
     ensure!(has_lines, "{name} has {} lines: nothing is imported", import.lines);
     loader.report(source.json)
 }
@@ -145,7 +144,8 @@ impl Loader {
     fn new(mode: Mode, mut cluster: Bulk, mut reader: Client) -> Result<Loader> {
         let versioning = cluster.versioning()?;
         if mode != Mode::Import {
-            // A restore reads all owners. A delete or a newer value that it missed would win later.
+            // A restore reads all owners. If it missed a delete or a newer value, it would report a
+            // key as restored although that later write wins.
             reader = reader.with_quorum(Quorum::Strict);
             reader.set_read_level(Count::All);
         }

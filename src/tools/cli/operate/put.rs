@@ -104,10 +104,10 @@ fn write(
     client.set_read_level(level.of_replace());
     let saved = loaded.as_ref().map(|loaded| loaded.context.clone());
     let context = if replace {
-        read_context(connect, &mut client, &name, value.is_none())
+        read_context(connect, &mut client, &name, true)
             .map(|(context, _)| Some(context))
             .context("--replace cannot read the key")
-    } else if value.is_none() && contexts.is_named() {
+    } else if contexts.is_named() && (value.is_none() || (saved.is_none() && !is_foreign)) {
         saved
             .map(Some)
             .context("the file of --context has no get of this cluster; get the key again")
@@ -239,16 +239,16 @@ fn check_blind_write(connect: &ConnectArgs, client: &mut Client, key: &Key) -> R
 }
 
 /// Reads the key. Returns a context with which a put replaces all current siblings, and whether the
-/// key has a value. For a delete, it fails if only fallbacks have answered, because the delete would
-/// then miss the owners' values.
+/// key has a value. With `needs_owner`, it fails if only fallbacks have answered, because the context
+/// would then miss the owners' values.
 fn read_context(
     connect: &ConnectArgs,
     client: &mut Client,
     key: &Key,
-    is_delete: bool,
+    needs_owner: bool,
 ) -> Result<(versions::Context, bool)> {
     match connect.get(client, key)? {
-        read if read.is_in_doubt() && is_delete => bail!("no owner of the key answered"),
+        read if read.misses_owners() && needs_owner => bail!("no owner of the key answered"),
         client::Read::Found { context, .. } => Ok((context, true)),
         client::Read::NotFound { context, .. } => Ok((context, false)),
         client::Read::QuorumUnavailable { got, need } => {

@@ -16,7 +16,6 @@ use dynamo_transport::status::{Digests, Members, Status};
 use dynamo_udp::client::Bulk;
 use dynamo_udp::client::book::{Answers, STRAGGLERS, ask_until, unwanted};
 use dynamo_udp::client::names::{Host, Names};
-use dynamo_udp::client::pool;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -53,8 +52,7 @@ const AT_ONCE: usize = 64;
 /// also agree once each has all writes that any of them had when the command began.
 #[derive(clap::Args)]
 #[command(after_help = "\
-Exit codes: 0 the cluster is whole, 1 a node does not answer, 2 all answer but the cluster is not whole, 64 bad
-usage or input.
+Exit codes: 0 the cluster is whole, 1 a node does not answer, 2 all answer but the cluster is not whole, 64 bad usage or input.
 
 Examples:
   dynamo status

@@ -37,7 +37,7 @@ pub(super) fn minimise(incident: &Incident, file: &Path) -> Result<bool> {
         ))?;
         return Ok(false);
     };
-    std::fs::write(file, TraceFile::of(&trace).to_json())
+    dynamo_text_files::private::write(file, TraceFile::of(&trace).to_json().as_bytes())
         .with_context(|| format!("cannot write {path}"))?;
     say(format_args!("{}\nOn real nodes: dynamo replay {path}\n", text::text(&trace)))?;
     Ok(true)

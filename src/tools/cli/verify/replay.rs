@@ -42,7 +42,7 @@ pub(crate) struct ReplayArgs {
     #[arg(long, value_enum, value_name = "WHERE", value_delimiter = ',')]
     on: Vec<Venue>,
     /// Number of random runs of each scenario
-    #[arg(long, value_name = "N", default_value_t = 10)]
+    #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
     runs: u64,
     /// Longest random run, in steps
     #[arg(long, value_name = "N", default_value_t = 100)]

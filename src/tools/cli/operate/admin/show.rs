@@ -130,10 +130,14 @@ impl Admin {
     pub(super) fn transfers(&self) -> Result<ExitCode> {
         let members = self.members()?;
         let (mut rows, mut list) = (table(["node", "state", "fetched from"]), Vec::new());
+        let mut code = ExitCode::SUCCESS;
         for (member, status) in self.everybody(&members)? {
             let its = status.and_then(|status| status.members);
             let (state, merged) = match &its {
-                None => ("no answer", None),
+                None => {
+                    code = ExitCode::FAILURE;
+                    ("no answer", None)
+                }
                 Some(its) if its.merged.is_some() => ("fetching data", its.merged.clone()),
                 Some(its) if !its.has_done => ("moving hints", None),
                 Some(its) if its.is_settling => ("removing moved data", None),
@@ -146,16 +150,19 @@ impl Admin {
                 json!({ "node": member.name, "state": state.replace(' ', "-"), "merged": merged }),
             );
         }
-        self.print(&json!({ "nodes": list }), &format!("{rows}\n"))
+        self.print(&json!({ "nodes": list }), &format!("{rows}\n"))?;
+        Ok(code)
     }
 
     pub(super) fn hints(&self) -> Result<ExitCode> {
         let members = self.members()?;
         let (mut rows, mut list) = (table(["kept by", "for", "hints"]), Vec::new());
+        let mut code = ExitCode::SUCCESS;
         for (member, status) in self.everybody(&members)? {
             let Some(its) = status.and_then(|status| status.members) else {
                 rows.add_row([&member.name, "no answer", ""]);
                 list.push(json!({ "node": member.name, "answers": false }));
+                code = ExitCode::FAILURE;
                 continue;
             };
             for (home, count) in &its.hints {
@@ -165,7 +172,8 @@ impl Admin {
             }
         }
         let text = if list.is_empty() { "no hints\n".into() } else { format!("{rows}\n") };
-        self.print(&json!({ "hints": list }), &text)
+        self.print(&json!({ "hints": list }), &text)?;
+        Ok(code)
     }
 }
 

@@ -26,7 +26,10 @@ pub(super) fn serve(listener: TcpListener, probe: Arc<OnceLock<Probe>>) {
 /// Whether the request has a name in its `Host` header. A web page can reach this server only under
 /// a name of its own site (DNS rebinding), and not under an address such as `127.0.0.2`.
 fn names_a_site(request: &Request) -> bool {
-    request.header("Host").is_some_and(|host| host.parse::<SocketAddr>().is_err())
+    let is_address = |host: &str| {
+        host.parse::<SocketAddr>().is_ok() || format!("{host}:80").parse::<SocketAddr>().is_ok()
+    };
+    request.header("Host").is_some_and(|host| !is_address(host))
 }
 
 fn respond(request: &Request, probe: Option<&Probe>) -> Response {

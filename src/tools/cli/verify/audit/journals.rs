@@ -7,13 +7,15 @@ use super::{AuditArgs, history};
 use crate::verify::{
     INCONCLUSIVE, check, columns, heed_interruptions, incident, is_interrupted, judged, refinement,
 };
-use crate::{say, tell, write};
+use crate::{say, tell};
+use anyhow::Context as _;
 use anyhow::Result;
 use comfy_table::presets;
 use dynamo_models::search::Limits;
 use dynamo_proofs::refinement::Tally;
 use dynamo_protocol::words::shortened;
 use dynamo_testbed::audit::{self, Audit, ClientVerdicts, Deviation, NodeVerdict, time};
+use dynamo_text_files::private;
 use dynamo_udp::journal::replay::{Mismatch, Step};
 use dynamo_udp::journal::run::{Event, Skipped};
 use dynamo_udp::journal::words;
@@ -33,7 +35,8 @@ pub(super) fn run(args: &AuditArgs) -> Result<ExitCode> {
     }
     if let (Some(step), Some(key), Some(file)) = (args.from, &args.key, &args.save) {
         match audit::scenario_after(&journals, (step, key), args.faults, is_interrupted)? {
-            Ok(scenario) => write(file, scenario.to_toml())?,
+            Ok(scenario) => private::write(file, scenario.to_toml().as_bytes())
+                .with_context(|| format!("cannot write {}", file.display()))?,
             Err(last) => {
                 tell(format_args!("interrupted after step {last}"));
                 return Ok(INCONCLUSIVE.into());

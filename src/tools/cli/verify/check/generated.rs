@@ -8,7 +8,7 @@ use crate::verify::columns::paragraph;
 use crate::verify::{is_interrupted, judged, say};
 use dynamo_models::analyses::generator::Sample;
 use dynamo_models::analyses::generator::draws::{Draw, Tested, draws};
-use dynamo_models::check::{Report, Status};
+use dynamo_models::check::Report;
 use dynamo_models::cluster_model::numbers::grouped;
 use dynamo_models::search::Threads;
 use dynamo_models::trace::{Trace, TraceFile, text};

@@ -4,8 +4,8 @@
 use super::CheckArgs;
 use crate::report::suite::names;
 use crate::verify::columns::{hanging, paragraph};
+use dynamo_models::check::Report;
 use dynamo_models::check::{Label, settings_line};
-use dynamo_models::check::{Report, Status};
 use dynamo_models::cluster_model::waits_for_a_change;
 use dynamo_models::scenario::has_lasting_faults;
 use dynamo_models::scenario::{Property, Scenario};

@@ -6,7 +6,7 @@ use crate::verify::members::{Members, ZonesArg};
 use crate::verify::scenarios;
 use clap::Args;
 use dynamo_models::scenario::{Choice, Fault, Faults, MAX_NODES, Problem, Property, Scenario};
-use dynamo_models::scenario::{Down, StandardScenario, refit, select_properties};
+use dynamo_models::scenario::{StandardScenario, refit, select_properties};
 use dynamo_protocol::ring::Member;
 use dynamo_protocol::settings::Settings;
 use dynamo_udp::config::NodeConfig;
