@@ -105,8 +105,7 @@ impl Scenario {
 
     /// Returns this scenario with a single goal: to find a run that matches `sought`.
     ///
-    /// The search reports such a run as a counterexample to `linearizable`. A separate [`Property`]
-    /// for this would break the released API. `linearizable` is used because it is the only
+    /// The search reports such a run as a counterexample to `linearizable`. That is the only
     /// property whose model records all answers.
     #[must_use]
     pub fn seeking(mut self, sought: Sought) -> Scenario {
@@ -119,7 +118,8 @@ impl Scenario {
     #[must_use]
     pub fn asking_as(mut self, original: &Scenario) -> Scenario {
         (self.outcomes, self.sought) = (original.outcomes.clone(), original.sought);
-        Scenario { expect: original.expect.clone(), ..self }
+        let (expect, questions) = (original.expect.clone(), original.questions.clone());
+        Scenario { expect, questions, only_late_put: None, ..self }
     }
 
     /// Returns the conditions on the nodes' state in the `[outcomes]` line that the search looks

@@ -236,10 +236,16 @@ pub struct Faults {
     /// Whether the nodes' clocks disagree. A check tries several skews, unless `[search]` has `clocks`.
     /// This has no effect on dotted versions or untruncated vector clocks, which use no timestamps.
     pub skewed_clocks: bool,
+    /// Whether the file says `skewed-clocks = "off"`. Otherwise a check tries clocks that disagree
+    /// after its main search.
+    pub excludes_skew: bool,
     /// If true, no fault ends before the clients have finished.
     pub lasting: bool,
     /// If true, a put that gets no answer may reach its node at any later time.
     pub late_puts: bool,
+    /// Whether the file says `late-puts = "off"`. Otherwise a check tries late puts after its main
+    /// search.
+    pub excludes_late_puts: bool,
     /// The members that are down until the clients have finished.
     pub down: Down,
     /// If true, a network partition may only cut between zones, and never splits a zone.
@@ -312,6 +318,12 @@ impl Faults {
 /// Whether `faults` allows no fault at all: no budget can be spent, and no node is `down`.
 pub fn is_calm(faults: &Faults) -> bool {
     faults.left(FaultCounts::default()).is_none() && faults.down.is_none()
+}
+
+/// Whether no request of `scenario` may fail. A node that is not a member refuses requests without
+/// any fault, and a `setup` or a `[past]` can leave a request unanswered.
+pub fn cannot_fail(scenario: &super::Scenario) -> bool {
+    is_calm(&scenario.faults) && scenario.membership.is_none() && scenario.begins_empty()
 }
 
 /// Whether some fault lasts until the clients have finished.

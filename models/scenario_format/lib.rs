@@ -131,7 +131,7 @@ pub use error::{Problem, ScenarioError};
 pub use exhibit::{Enumerated, Exhibit, Museum};
 pub use expiry::Expiry;
 pub use faults::{Fault, FaultCounts, Faults};
-pub use faults::{has_lasting_faults, is_calm};
+pub use faults::{cannot_fail, has_lasting_faults, is_calm};
 pub use kind::{HasKind, Kind};
 pub use large::{
     NodeNumbers, all_nodes, inherit_members, lack_of_nodes, reduce, refit,
@@ -257,8 +257,8 @@ pub struct Scenario {
     /// duplicates.
     pub reaches: Vec<Mechanism>,
     /// The properties to check, each with its expected verdict, in the order of [`Property::ALL`].
-    /// If the file has no `[expect]` table, the usual properties are listed, without expected
-    /// verdicts.
+    /// If the file has no `[expect]` table, the usual properties are listed without verdicts, and
+    /// [`Scenario::expectation`] applies a default.
     pub expect: Vec<(Property, Option<Expectation>)>,
     /// The properties of `expect` that the file asks for with `"?"`.
     pub questions: BTreeSet<Property>,
@@ -268,6 +268,9 @@ pub struct Scenario {
     pub outcomes: Vec<OutcomeClaim>,
     /// The runs that a search of this scenario looks for. Only the checker sets this field.
     pub sought: Option<Sought>,
+    /// The only request that may lose its answer and arrive late, as the indexes of its client and
+    /// its step. Only the checker sets this field.
+    pub only_late_put: Option<(usize, usize)>,
     /// How the user wrote the scenario.
     pub spelling: Spelling,
 }
@@ -445,6 +448,7 @@ impl Scenario {
             search: SearchBounds::default(),
             outcomes: Vec::new(),
             sought: None,
+            only_late_put: None,
             spelling: Spelling::default(),
         }
     }
@@ -455,12 +459,24 @@ impl Scenario {
             || self.outcomes.iter().any(|line| line.expected() == OPEN)
     }
 
-    /// Marks each property that has no expected verdict with `"?"`, so that it is printed in
-    /// `[expect]`. Does this only if printing and parsing the scenario would otherwise change its
-    /// list of properties.
+    /// Returns the verdict that is expected on `property`, or `None` if both are accepted. If the
+    /// scenario states no expectation, `no-lost-write` and `converges` are expected to hold.
+    pub fn expectation(&self, property: Property) -> Option<Expectation> {
+        let states_none =
+            self.questions.is_empty() && self.expect.iter().all(|(_, verdict)| verdict.is_none());
+        if states_none && matches!(property, Property::NoLostWrite | Property::Converges) {
+            return Some(Expectation::Holds);
+        }
+        self.expect.iter().find(|(listed, _)| *listed == property)?.1
+    }
+
+    /// Gives each property an entry in `[expect]`: its expected verdict, or `"?"`. Does this only if
+    /// printing and parsing the scenario would otherwise change its list of properties.
     pub fn ask_openly(&mut self) {
         let printed = Scenario::parse(&self.to_bare_toml(), "--print");
         if printed.is_ok_and(|printed| printed.expect != self.expect) {
+            let stated = |(property, _): &(Property, _)| (*property, self.expectation(*property));
+            self.expect = self.expect.iter().map(stated).collect();
             let unexpected = self.expect.iter().filter(|(_, verdict)| verdict.is_none());
             self.questions.extend(unexpected.map(|(property, _)| *property));
         }

@@ -33,6 +33,8 @@ impl Scenario {
             expect: _,
             outcomes: _,
             sought: _,
+            // This field is set only together with `late_puts`.
+            only_late_put: _,
             // Each shortcut has its own conditions on these fields.
             schedule: _,
             batches: _,
@@ -54,6 +56,8 @@ impl Scenario {
             restored_disks: _,
             disk_check: _,
             skewed_clocks: _,
+            excludes_skew: _,
+            excludes_late_puts: _,
             zone_cuts: _,
             lost_zone: _,
             lasting,

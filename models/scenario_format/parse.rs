@@ -332,14 +332,14 @@ fn faults(root: &Table<'_>, cluster: &Cluster) -> Result<Faults, ScenarioError> 
         budgets: Fault::ALL.iter().map(budget).collect::<Result<FaultCounts, ScenarioError>>()?,
         total: table.bounded("total", 0, MAX_BUDGET)?,
         restored_disks: restored != Restored::Off,
-        disk_check: restored == Restored::Unnoticed,
         ..Faults::default()
     };
     for switch in FaultSwitch::ALL {
-        if table.name_or(switch.key, Switch::Off)?.is_on() {
-            switch.set(&mut faults, true);
+        if table.get(switch.key).is_some() {
+            switch.set(&mut faults, table.name_or(switch.key, Switch::Off)?.is_on());
         }
     }
+    faults.disk_check |= restored == Restored::Unnoticed;
     if faults.disk_check && restored == Restored::On {
         let message = "disk-check is `on`, but restored-disks = `on` tells a node about its disk";
         let problem = Problem::new(message, "set restored-disks to `unnoticed`");

@@ -193,6 +193,11 @@ fn faults(scenario: &Scenario) -> Vec<Line> {
     let restored =
         restored.map(|(choice, what)| line(format!("restored-disks = \"{choice}\""), what));
     let switches = faults.switches().map(|on| line(format!("{} = \"on\"", on.key), on.meaning));
+    // An exclusion does not change the model, so the content hash omits it.
+    let exclusions = faults.exclusions().map(|off| Line {
+        implied: true,
+        ..line(format!("{} = \"off\"", off.key), "a check does not try this")
+    });
     let lost = scenario.lost_zone();
     let lost =
         lost.map(|zone| line(format!("zone-loss = \"{zone}\""), "no other zone loses disks"));
@@ -207,6 +212,7 @@ fn faults(scenario: &Scenario) -> Vec<Line> {
         .chain(down)
         .chain(restored)
         .chain(switches)
+        .chain(exclusions)
         .chain(lost)
         .chain(total)
         .collect()

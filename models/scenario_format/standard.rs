@@ -1,6 +1,7 @@
 //! Builds the scenario that is checked if a user gives only the settings of a cluster, as in
 //! `dynamo check --n 3`. The clients and their requests are chosen here.
 
+use crate::Expectation;
 use crate::down::{nodes_of_zone, take_down};
 use crate::large::reduce_or_sample;
 use crate::placement::check_zone;
@@ -100,17 +101,19 @@ impl StandardScenario<'_> {
     }
 }
 
-/// Makes `scenario` ask only for `properties`, unless that list is empty. A property keeps the
-/// verdict that the scenario expects for it, if there is one.
+/// Makes `scenario` ask only for `properties`, unless that list is empty. Each is expected to hold,
+/// unless the scenario expects another verdict or asks for it with `"?"`.
 pub fn select_properties(scenario: &mut Scenario, properties: &[Property]) {
     if properties.is_empty() {
         return;
     }
     scenario.set_outcomes([]);
     let known = std::mem::take(&mut scenario.expect);
-    let expected = |property| known.iter().find(|(p, _)| *p == property).and_then(|(_, it)| *it);
-    let asked = Property::ALL.iter().filter(|property| properties.contains(property));
-    scenario.expect = asked.map(|&property| (property, expected(property))).collect();
+    for &property in Property::ALL.iter().filter(|property| properties.contains(property)) {
+        let listed = known.iter().find(|(listed, _)| *listed == property);
+        let default = (!scenario.questions.contains(&property)).then_some(Expectation::Holds);
+        scenario.expect.push((property, listed.and_then(|(_, verdict)| *verdict).or(default)));
+    }
 }
 
 /// Builds the standard scenario with one writer and one reader. If quorums are strict and some node

@@ -6,7 +6,7 @@ pub use crate::node::base::suffice;
 pub use crate::node::pages::{Heading, expects_in_page, headings};
 pub use crate::node::progress::{Layouts, OpenRequest, Progress};
 pub use crate::node::queries::{
-    forget_confirmations, forget_peers_behind, heard_of_peers, with_config,
+    forget_confirmations, heard_of_peers, set_peers_behind, with_config,
 };
 pub use crate::node::reap::{Vote, votes};
 pub use crate::node::requests::forget::{forget_request, forget_spent_origins, has_spent_origin};

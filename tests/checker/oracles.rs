@@ -381,7 +381,7 @@ fn the_history_agrees_with_the_model() {
         let limits = Limits { states: Some(3_000), ..Limits::default() };
         let expect = PROPERTIES.map(|property| (property, None)).to_vec();
         let asked = Scenario { expect, ..scenario.clone() };
-        let report = Check::new(&asked).with_other_owners(false).limits(limits).run().unwrap();
+        let report = Check::new(&asked).with_variations(false).limits(limits).run().unwrap();
         for finding in report.properties() {
             if let Some(trace) = &finding.actions() {
                 // Use the model in which the counterexample was found. It may place the keys on

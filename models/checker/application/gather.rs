@@ -20,7 +20,7 @@ use super::search::{Searches, queries};
 use crate::check::Status;
 use crate::guarantees::proved::theorems_for;
 use crate::ideal_store::{Bounds, Rule};
-use crate::scenario::is_calm;
+use crate::scenario::cannot_fail;
 use crate::scenario::{FaultCounts, MAX_STEPS, Property, Scenario, Versioning};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -115,16 +115,16 @@ impl Gatherer<'_, '_> {
     /// Lists and decides the endings, assuming that the cluster behaves like the ideal store.
     /// Returns `None` if a check of the real protocol code refutes this assumption.
     fn on_ideal_store(&mut self) -> Result<Option<Gathered>, ApplicationError> {
-        let has_no_fault = is_calm(&self.setting.scenario.faults);
+        let has_no_failure = cannot_fail(&self.setting.scenario);
         let mut widest = self.widest(MAX_REQUESTS);
-        if has_no_fault {
+        if has_no_failure {
             widest.failures = Some(0);
         }
         // If a run was already found for every condition, only a panic is left to look for, and a
         // short search is enough.
         let replies = if self.open_goals().is_empty() { FEW_REPLIES } else { MANY_REPLIES };
         let (mut listing, bounds) = self.list_within(Rule::Exact, widest, replies)?;
-        if !has_no_fault && listing.meeting.keys().any(|goal| *goal != SUCCESS) {
+        if !has_no_failure && listing.meeting.keys().any(|goal| *goal != SUCCESS) {
             for failures in 1..=MAX_REENACTED_FAILURES.min(self.max_failures.unwrap_or(usize::MAX))
             {
                 self.reenact_endings(failures)?;
@@ -147,7 +147,7 @@ impl Gatherer<'_, '_> {
             }
         }
         let mut after_a_failure = BTreeSet::new();
-        if has_no_fault {
+        if has_no_failure {
             // Without faults no request fails, as `check_one_key` confirms. So the bound of zero
             // failures has left out no real run.
             listing.lacks_failures = false;
@@ -278,7 +278,7 @@ impl Gatherer<'_, '_> {
         let states = Some(users_limit.min(MAX_STATES_ON_ONE_KEY));
         for mut scenario in scenarios {
             scenario.expect = vec![(Property::Regular, None), (Property::NoFalseConcurrency, None)];
-            if is_calm(&scenario.faults) {
+            if cannot_fail(&scenario) {
                 scenario.expect.push((Property::NoFalseFailure, None));
             }
             let Some(report) = self.searches.check(&scenario, states)? else {

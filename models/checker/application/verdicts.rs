@@ -14,7 +14,7 @@ use super::scripts::Setting;
 use super::search::{Evidence, Searches, confirm, queries};
 use super::{ApplicationError, NO_PANIC, Plan};
 use crate::check::conclusions::combined::{Condition, Open};
-use crate::check::{CheckError, Deadline, Report};
+use crate::check::{CheckError, Deadline, Finding, Report};
 use crate::cluster_model::ClusterModel;
 use crate::cluster_model::numbers::counted;
 use crate::ideal_store::Bounds;
@@ -116,7 +116,7 @@ impl Verdicts<'_> {
             return Ok(Condition { run: Some(shown), ..condition });
         }
         let endings = self.gathered.listing.meeting.remove(&goal).unwrap_or_default();
-        if let Some((open, ending)) = self.doubt(goal, &endings, cleared) {
+        if let Some((open, ending)) = self.doubt(goal, &endings, cleared, &condition.bases) {
             condition.open = Some(open);
             condition.unconfirmed = ending.map(lines_of_ending).unwrap_or_default();
         }
@@ -139,12 +139,13 @@ impl Verdicts<'_> {
     /// For a goal for which no run was found, returns why it still cannot be declared impossible,
     /// or `None` if it can. The result has the cause, a clause on how far the searches came, and
     /// possibly an ending that could not be ruled out. `cleared` is the number of the goal's
-    /// `endings` that the checker has ruled out.
+    /// `endings` that the checker has ruled out, and `bases` has the findings of these checks.
     fn doubt<'e>(
         &mut self,
         goal: usize,
         endings: &'e BTreeSet<Logs>,
         cleared: usize,
+        bases: &[Finding],
     ) -> Option<(Open, Option<&'e Logs>)> {
         let (listing, reason) = (&self.gathered.listing, self.limit.reason());
         if let Some(long) = endings.iter().find(|logs| !logs.fits_a_scenario()) {
@@ -165,28 +166,32 @@ impl Verdicts<'_> {
                 "no run of a regular store decides it, but {reason} came before the check of the code"
             )
         } else {
-            let late = self.ending_with_late_put(endings)?;
-            let far = "these answers decide it, and only a put that arrives after its client has given up can cause them; add late-puts = \"on\" in [faults]";
+            let late = self.ending_with_late_put(endings, bases)?;
+            let far = "these answers decide it, and a short search could not tell whether a late put causes them; set late-puts to \"on\" or \"off\" in [faults]";
             return Some((("a gap of the model", far.into()), Some(late)));
         };
         self.is_limited = true;
         Some(((reason, far), None))
     }
 
-    /// Returns one of `endings` that the checker may have ruled out only because the model lacks
-    /// *late puts*: puts that arrive after their client has given up. The ideal store and real
-    /// nodes have them, but the model needs `late-puts = "on"`. Only endings with at most one
-    /// failed request for each fault of the scenario count.
-    fn ending_with_late_put<'e>(&self, endings: &'e BTreeSet<Logs>) -> Option<&'e Logs> {
+    /// Returns one of `endings` that a *late put* may cause, if the short search for such puts has
+    /// not ended in some check of `bases`. A late put arrives after its client has given up. Only
+    /// endings with at most one failed request for each fault of the scenario count.
+    fn ending_with_late_put<'e>(
+        &self,
+        endings: &'e BTreeSet<Logs>,
+        bases: &[Finding],
+    ) -> Option<&'e Logs> {
         let faults = &self.setting.scenario.faults;
-        if faults.late_puts {
+        let is_open = |base: &Finding| base.line().is_some() && base.is_open_to_late_puts();
+        if faults.excludes_late_puts || !bases.iter().any(is_open) {
             return None;
         }
         let budgets = faults.left(FaultCounts::default()).total();
         let most = usize::from(budgets) + usize::from(!faults.down.is_none());
         let late =
             endings.iter().filter(|logs| logs.failures() <= most && logs.may_need_late_put());
-        late.min_by_key(|logs| logs.failures()).filter(|_| self.gathered.basis == Basis::IdealStore)
+        late.min_by_key(|logs| logs.failures())
     }
 
     fn witness(

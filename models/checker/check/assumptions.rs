@@ -8,6 +8,7 @@
 use super::Finding;
 use crate::scenario::{Ending, Fault, Kind, Scenario, SetupStep};
 use crate::scenario::{names_request, sought_line};
+use crate::trace::Trace;
 
 /// Something that can happen in a real cluster, but that a verdict assumes not to happen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,6 +22,52 @@ pub struct Assumption {
     pub what: &'static str,
     /// The scenario setting that adds this behaviour to the check.
     pub setting: Option<&'static str>,
+}
+
+impl Assumption {
+    /// Returns the words that restrict a verdict if `scenario` itself makes this assumption.
+    pub(super) fn scope_in(self, scenario: &Scenario) -> Option<&'static str> {
+        match self {
+            EQUAL_CLOCKS if scenario.faults.excludes_skew => Some(" with equal clocks"),
+            NO_LATE_PUT if scenario.faults.excludes_late_puts => Some(" without late puts"),
+            _ => None,
+        }
+    }
+}
+
+/// A change to a scenario that a check tries by itself, after its main searches have found no run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Variation {
+    /// The key lies elsewhere on the ring.
+    OtherOwners,
+    /// The clocks that stamp versions disagree.
+    SkewedClocks,
+    /// A put arrives after its client has given up.
+    LatePut,
+    /// The last put of a built-in scenario is a delete.
+    Delete,
+}
+
+impl Variation {
+    /// Returns a sentence on a `run` of this variation, with the setting that excludes it.
+    pub(super) fn remark(self, run: &Trace) -> String {
+        let (behaviour, setting) = match self {
+            Variation::OtherOwners => (
+                format!("the key has {}", run.model.owners_in_words()),
+                "keys = \"pinned\" in [search]",
+            ),
+            Variation::SkewedClocks => {
+                ("the clocks disagree".into(), "skewed-clocks = \"off\" in [faults]")
+            }
+            Variation::LatePut => (
+                "a put that may end as \"maybe applied\" arrives after its client has given up"
+                    .into(),
+                "late-puts = \"off\" in [faults]",
+            ),
+            Variation::Delete => return "In this run, the last put is a delete.".into(),
+        };
+        format!("In this run, {behaviour}. To exclude that, write {setting}.")
+    }
 }
 
 const EQUAL_CLOCKS: Assumption = Assumption {
@@ -43,15 +90,19 @@ impl Finding {
     pub fn assumptions(&self) -> Vec<Assumption> {
         let scenario = self.space.scenario();
         let mut assumptions = Vec::new();
-        // After the verdicts, a short extra search may have tried clocks that disagree. If the
-        // property holds there too, it does not depend on equal clocks.
-        if assumes_equal_clocks(scenario) && self.variations.holds_with_skew != Some(true) {
+        if assumes_equal_clocks(scenario) && !self.covered.contains(&Variation::SkewedClocks) {
             assumptions.push(EQUAL_CLOCKS);
         }
-        if assumes_no_late_put(scenario) {
+        if self.is_open_to_late_puts() {
             assumptions.push(NO_LATE_PUT);
         }
         assumptions
+    }
+
+    /// Whether a late put could change this verdict, and no search has ruled that out.
+    pub(crate) fn is_open_to_late_puts(&self) -> bool {
+        !puts_that_may_be_late(self.space.scenario()).is_empty()
+            && !self.covered.contains(&Variation::LatePut)
     }
 }
 
@@ -76,20 +127,20 @@ pub(super) fn assumes_equal_clocks(scenario: &Scenario) -> bool {
         && scenario.keys().into_iter().any(|key| count_puts_of(key) > 1)
 }
 
-/// Whether the verdicts on `scenario` assume that no put arrives after its client has given up.
-/// They do if the scenario has no such late puts, although a fault can make a put fail and the late
-/// arrival of some put could change a verdict.
-pub(super) fn assumes_no_late_put(scenario: &Scenario) -> bool {
-    if scenario.faults.late_puts {
-        return false;
-    }
+/// Returns the puts whose late arrival could change a verdict on `scenario`, although its model has
+/// no late puts. Each is given by the indexes of its client and its step.
+pub(super) fn puts_that_may_be_late(scenario: &Scenario) -> Vec<(usize, usize)> {
     let none_spent = Default::default();
     let mut allowed_faults = scenario.faults.left(none_spent).iter();
     let has_down_node = !scenario.faults.down.is_none();
     // A duplicated message and a repeated put lose nothing, so they cannot make a put fail.
     let put_can_fail = has_down_node
         || allowed_faults.any(|(fault, _)| !matches!(fault, Fault::Duplicate | Fault::RepeatedPut));
-    put_can_fail && scenario.puts().iter().any(|put| may_matter(scenario, (put.client, put.index)))
+    if scenario.faults.late_puts || !put_can_fail {
+        return Vec::new();
+    }
+    let puts = scenario.puts().into_iter().map(|put| (put.client, put.index));
+    puts.filter(|put| may_matter(scenario, *put)).collect()
 }
 
 /// Whether a late arrival of `put` could change the verdict. `put` is the index of a client, and

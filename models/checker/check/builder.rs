@@ -67,9 +67,9 @@ pub struct Check<'a> {
     /// Whether the scenario is a built-in test of the protocol code. The verdicts of such a test
     /// should come from the full model, and not from an approximation.
     pub(super) is_test: bool,
-    /// Whether to skip the extra searches that test the verdicts again in a changed scenario: with
-    /// other owners of the key, with skewed clocks, or with late puts.
-    pub(super) keeps_placement: bool,
+    /// Whether short searches follow with other owners of the key, with skewed clocks, with late
+    /// puts, and with fewer faults.
+    has_variations: bool,
     /// A limit on the states of each gap search, in place of the default. Gap searches add
     /// behaviour that the scenario leaves out: missed heartbeats, and a restarted node's check of
     /// its disk. A caller sets this limit if it wants only counterexamples and examples, and shows
@@ -115,7 +115,7 @@ impl<'a> Check<'a> {
             focus: None,
             examples: Vec::new(),
             is_test: false,
-            keeps_placement: false,
+            has_variations: true,
             brief_states: None,
             most_first_states: u64::MAX,
             engine: None,
@@ -314,11 +314,17 @@ impl<'a> Check<'a> {
         query.judge_other_runs();
 
         let mut report = query.report(&property_models, &outcome_models)?;
+        let mut follow_up = FollowUp { query: &query, progress: &mut self.progress };
+        // These searches check a changed scenario from its start, so they cannot continue a run.
+        if self.has_variations && query.past.is_none() {
+            follow_up.drop_needless_faults(&mut report);
+            follow_up.vary(&mut report);
+        }
+        if self.is_test {
+            follow_up.delete_in_place_of_put(&mut report);
+        }
         if !self.is_part {
-            // Short extra searches add remarks to the verdicts, such as that one is vacuous.
-            let varies_scenario = !self.keeps_placement;
-            let progress = &mut self.progress;
-            FollowUp { query: &query, varies_scenario, progress }.complete(&mut report);
+            follow_up.add_remarks(&mut report);
         }
         Ok(report)
     }
@@ -363,7 +369,7 @@ impl<'a> Check<'a> {
                 let is_complete =
                     report.findings[0].status == Status::Unreachable && placed.missed == 0;
                 let progress = &mut self.progress;
-                FollowUp { query: &query, varies_scenario: false, progress }.complete(&mut report);
+                FollowUp { query: &query, progress }.add_remarks(&mut report);
                 return Ok(OutcomeList { outcomes, is_complete, report });
             };
             let is_new = outcomes.insert(trace.outcome());
@@ -550,11 +556,11 @@ impl<'a> Check<'a> {
         self
     }
 
-    /// Sets whether the check afterwards tests its verdicts in variants of the scenario: with other
-    /// owners of the key, with skewed clocks, and with late puts. A caller that checks many scenarios
-    /// turns that off, to save time.
-    pub fn with_other_owners(mut self, is_on: bool) -> Self {
-        self.keeps_placement = !is_on;
+    /// Sets whether the check tries variations of the scenario: other owners of the key, skewed
+    /// clocks, late puts, and fewer faults for a counterexample. A caller may turn that off to save
+    /// time, if it knows that they change no verdict.
+    pub fn with_variations(mut self, is_on: bool) -> Self {
+        self.has_variations = is_on;
         self
     }
 
@@ -571,10 +577,10 @@ impl<'a> Check<'a> {
 
     /// Makes the check a test of the protocol code. The check then searches more states of the full model
     /// before it turns to an abstraction, because an abstraction does not execute the code of repair.
-    /// The check also skips the variants of the scenario, such as other owners of the key.
+    /// A small scenario is also checked with a delete in place of its last put. The other variations
+    /// are skipped.
     pub fn testing_the_protocol(mut self) -> Self {
         self.is_test = true;
-        let tries_other_owners = false;
-        self.with_other_owners(tries_other_owners)
+        self.with_variations(false)
     }
 }

@@ -59,7 +59,7 @@ impl<'a> Finder<'a> {
     }
 
     /// Selects the model to search, and skips the optional searches that only refine the caveats
-    /// of a "holds", such as those with other owners or with skewed clocks. This is for a caller
+    /// of a "holds". This is for a caller
     /// that wants only the run, and never reads [`Finder::conclusions`].
     pub(super) fn brief(self, encoding: Encoding) -> Finder<'a> {
         Finder { encoding, brief_states: Some(THOROUGH_STATES), ..self }

@@ -3,12 +3,11 @@
 
 use super::conclusions::combined::Condition;
 use super::planning::goal::Goal;
-use super::searching::follow_ups::Variations;
 use super::space::SearchSpace;
-use super::{Cleared, Method, Outcome};
+use super::{Cleared, Method, Outcome, Variation};
 use crate::cluster_model::Action;
 use crate::cluster_model::numbers::counted;
-use crate::scenario::{Expectation, OutcomeClaim, Property, Scenario, Sought};
+use crate::scenario::{ClientOutcome, Expectation, OutcomeClaim, Property, Scenario, Sought};
 use crate::trace::Trace;
 use std::fmt;
 use std::sync::Arc;
@@ -33,8 +32,15 @@ pub struct Finding {
     /// Whether no run meets the goal even if nodes miss heartbeats, with any number of delays.
     pub(crate) covers_heartbeats: bool,
     pub(crate) lemma: Option<Property>,
-    /// The verdicts in variants of the scenario, such as with other owners of the key.
-    pub(crate) variations: Variations,
+    /// The number and the states of each search that has shown that the goal has no run.
+    pub(crate) deciding: Vec<(usize, u64)>,
+    /// The variation of the scenario to which `trace` belongs, if any.
+    pub(crate) variation: Option<Variation>,
+    /// The variations of the scenario in which the goal has no run either.
+    pub(crate) covered: Vec<Variation>,
+    /// For an outcome that never happens: answers that do happen, and differ from the outcome only
+    /// by further siblings.
+    pub(crate) larger: Option<ClientOutcome>,
     /// Set if the goal is a condition on a user's own client code (an `Application`).
     pub(crate) condition: Option<Arc<Condition>>,
 }
@@ -78,7 +84,10 @@ impl Finding {
             heartbeats: None,
             covers_heartbeats: false,
             lemma: None,
-            variations: Variations::default(),
+            deciding: Vec::new(),
+            variation: None,
+            covered: Vec::new(),
+            larger: None,
             condition: None,
         }
     }

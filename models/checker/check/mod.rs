@@ -23,6 +23,8 @@
 //! - A *gap* is a behaviour of real nodes that the scenario leaves out, such as missed heartbeats.
 //!   Before the check says "holds", the *gap searches* try some runs with missed heartbeats and
 //!   with a restarted node's check of its disk.
+//! - A *variation* is the scenario with other owners of the key, with clocks that disagree, or with
+//!   a late put. Short searches try each one before a goal is said to have no run.
 //! - A *premise* is an assumption about the protocol code on which an abstraction, a reduction or a
 //!   proof relies. For example, `only-merges` says that a node never drops data from a copy. The
 //!   searches test the premises at each step. The *premise of a property* is something else: an
@@ -122,7 +124,7 @@ mod space;
 
 pub use crate::guarantees::proved::theorems_for;
 pub use ahead::Ahead;
-pub use assumptions::Assumption;
+pub use assumptions::{Assumption, Variation};
 pub use builder::Check;
 pub use conclusions::caption::{Caption, settings_line};
 pub use conclusions::conclusion::{Conclusion, caveats, placements, remarks};

@@ -12,6 +12,7 @@
 //! | `outcomes.rs` | matches the clients' answers against the lines of a scenario's `[outcomes]` |
 
 pub(crate) mod availability;
+mod busy_changes;
 pub(crate) mod cart;
 pub(crate) mod convergence;
 pub(crate) mod invariants;

@@ -10,7 +10,7 @@ use crate::state::event::{Deviation, Event, Handled};
 use crate::state::{Disk, Host};
 use dynamo_proofs::refinement::{Outside, Step};
 use dynamo_proofs::{NodeStep, Reaping, Work, check_with_horizons, idle_work};
-use dynamo_protocol::door::Start;
+use dynamo_protocol::door::{Start, Timer};
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
 use dynamo_protocol::inspect::{stale_cache, votes};
 use dynamo_protocol::node::Node;
@@ -38,9 +38,11 @@ pub(crate) fn check_comparable(scenario: &Scenario) -> Result<(), Problem> {
     Err(Problem::new(problem, "ask for other properties"))
 }
 
-/// Returns `model` with two extra checks in `refines`, which are too slow for an exhaustive search.
-/// First, a node's cached values must equal freshly computed ones. Second, after each disk write, a
-/// restart from that disk must set the timers for all unfinished work.
+/// Returns `model` with three extra checks in `refines`, which are too slow for an exhaustive search:
+///
+/// - A node's cached values must equal freshly computed ones.
+/// - After each disk write, a restart from that disk must set the timers for all unfinished work.
+/// - A node with an open request must keep its invariants through each event of a layout change.
 pub fn auditing_steps(model: ClusterModel) -> ClusterModel {
     // Start with an empty cache of node steps. A cached step includes the result of its refinement
     // check, and the old results lack the extra checks.
@@ -93,6 +95,13 @@ impl ClusterModel {
         if let Some(cache) = stale_cache(node) {
             return Some(format!("caches {cache} wrongly").into());
         }
+        let is_of_request = match event {
+            Event::Message(envelope, _) => envelope.message.request().is_some(),
+            _ => matches!(event, Event::Request(..) | Event::Timer(Timer::Request(_))),
+        };
+        if is_of_request && let Some(breach) = self.breach_in_a_change(&handled.host) {
+            return Some(format!("leaves a request open, with which {breach}").into());
+        }
         let has_new_disk = !writes.is_empty() || *event == Event::Flush;
         has_new_disk.then(|| self.idle_after_restart(&handled.host, node.id()))?
     }
@@ -107,7 +116,7 @@ impl ClusterModel {
         Some(format!("writes a disk on which a restart {breach}").into())
     }
 
-    fn idle_work<'a>(&self, host: &'a Host) -> Vec<Work<'a>> {
+    pub(super) fn idle_work<'a>(&self, host: &'a Host) -> Vec<Work<'a>> {
         let Some(node) = host.up() else { return Vec::new() };
         idle_work(node, node.store().records(), &host.timers, self.plan().keys())
     }

@@ -1,17 +1,13 @@
 //! Parses one formula or assignment, and infers the sorts (types) of its variables.
 
-use super::tokens::{Parsed, Tokens};
+use super::tokens::{Parsed, Tokens, is_capital};
 use super::{
     Assignment, Expr, Formula, MAX_VARIABLES, Model, Operator, Quantifier, SortId, Variable,
 };
 
-/// The binary operators, from lowest to highest precedence. As in Ivy, all are left-associative.
-const LEVELS: [(&str, Operator); 4] = [
-    ("<->", Operator::Equal),
-    ("->", Operator::Implies),
-    ("|", Operator::Or),
-    ("&", Operator::And),
-];
+/// The binary operators that bind more tightly than the two arrows, from lowest to highest
+/// precedence. As in Ivy, all operators are left-associative.
+const LEVELS: [(&str, Operator); 2] = [("|", Operator::Or), ("&", Operator::And)];
 
 /// The maximum nesting depth of a formula. It prevents a stack overflow, because the parser and all
 /// code that reads the syntax tree are recursive.
@@ -52,6 +48,17 @@ impl<'p, 'a> Scope<'p, 'a> {
     pub(super) fn closed_formula(mut self) -> Parsed<Formula> {
         let body = self.of_sort(None)?;
         let body = quantified(Quantifier::Forall, &self.free, body);
+        self.finish(body)
+    }
+
+    /// Parses the formula that defines a relation. Its only free variables are the parameters.
+    pub(super) fn definition(mut self) -> Parsed<Formula> {
+        let body = self.of_sort(None)?;
+        if let Some(&variable) = self.free.first() {
+            let name = &self.variables[variable].0;
+            let problem = format!("`{name}` is not a parameter; bind it with `forall` or `exists`");
+            return Err(self.tokens.error(problem));
+        }
         self.finish(body)
     }
 
@@ -99,7 +106,7 @@ impl<'p, 'a> Scope<'p, 'a> {
 
     /// Parses an expression, and checks that its type is `sort`. `None` means a truth value.
     fn of_sort(&mut self, sort: Option<SortId>) -> Parsed<Expr> {
-        let expr = self.binary(0)?;
+        let expr = self.arrows()?;
         self.unify(&expr, sort)?;
         Ok(expr)
     }
@@ -133,14 +140,38 @@ impl<'p, 'a> Scope<'p, 'a> {
         Ok(())
     }
 
+    /// Parses a chain of `->` and `<->`. Ivy gives both one precedence, while most texts let `->`
+    /// bind more tightly. The two readings differ if `->` follows `<->`, so that needs parentheses.
+    fn arrows(&mut self) -> Parsed<Expr> {
+        let (mut left, mut has_equivalence) = (self.binary(0)?, false);
+        loop {
+            let operator = if self.tokens.take("<->") {
+                has_equivalence = true;
+                Operator::Equal
+            } else if !self.tokens.take("->") {
+                return Ok(left);
+            } else if has_equivalence {
+                return Err(self.tokens.error("`->` after `<->` needs parentheses".into()));
+            } else {
+                Operator::Implies
+            };
+            let right = self.binary(0)?;
+            left = self.joined(operator, left, right)?;
+        }
+    }
+
+    fn joined(&mut self, operator: Operator, left: Expr, right: Expr) -> Parsed<Expr> {
+        self.count_operator()?;
+        self.unify(&left, None).and(self.unify(&right, None))?;
+        Ok(Expr::Binary(operator, Box::new([left, right])))
+    }
+
     fn binary(&mut self, level: usize) -> Parsed<Expr> {
         let Some(&(sign, operator)) = LEVELS.get(level) else { return self.unary() };
         let mut left = self.binary(level + 1)?;
         while self.tokens.take(sign) {
-            self.count_operator()?;
             let right = self.binary(level + 1)?;
-            self.unify(&left, None).and(self.unify(&right, None))?;
-            left = Expr::Binary(operator, Box::new([left, right]));
+            left = self.joined(operator, left, right)?;
         }
         Ok(left)
     }
@@ -168,7 +199,13 @@ impl<'p, 'a> Scope<'p, 'a> {
         let outer = self.bound.len();
         while self.bound.len() == outer || self.tokens.take(",") {
             self.count_operator()?;
-            let name = self.tokens.name()?;
+            let name = self.tokens.new_name()?;
+            let is_taken = self.model.symbol(name).is_some() || self.is_bound(name);
+            if is_taken && !is_capital(name) {
+                let problem =
+                    format!("`{name}` is already declared; begin a variable with a capital");
+                return Err(self.tokens.error(problem));
+            }
             let variable = self.variable(name);
             self.bound.push(variable);
         }
@@ -192,15 +229,14 @@ impl<'p, 'a> Scope<'p, 'a> {
 
     fn term(&mut self) -> Parsed<Expr> {
         if self.tokens.take("(") {
-            let inner = self.binary(0)?;
+            let inner = self.arrows()?;
             return self.tokens.expect(")").map(|()| inner);
         }
         let name = self.tokens.name()?;
         if let Ok(truth) = name.parse() {
             return Ok(Expr::Bool(truth));
         }
-        let is_capital = name.starts_with(|it: char| it.is_ascii_uppercase());
-        if is_capital || self.variables.iter().any(|(other, _)| other == name) {
+        if is_capital(name) || self.is_bound(name) {
             let variable = self.variable(name);
             if !self.bound.contains(&variable) && !self.free.contains(&variable) {
                 self.free.push(variable);
@@ -218,6 +254,10 @@ impl<'p, 'a> Scope<'p, 'a> {
             self.tokens.expect(")")?;
         }
         Ok(Expr::Apply(symbol, arguments))
+    }
+
+    fn is_bound(&self, name: &str) -> bool {
+        self.bound.iter().any(|variable| self.variables[*variable].0 == name)
     }
 
     fn variable(&mut self, name: &str) -> usize {

@@ -1,8 +1,11 @@
 //! Parses the declarations of a model. A name must be declared before it is used.
 
 use super::formula::Scope;
-use super::tokens::{Parsed, Tokens};
-use super::{Action, Claim, Guard, MAX_ARITY, Model, SortId, Symbol, SyntaxError, Variable};
+use super::tokens::{Parsed, Tokens, is_capital};
+use super::{
+    Action, Claim, Guard, MAX_ARITY, Model, SortId, Symbol, SymbolId, SyntaxError, Variable,
+};
+use std::collections::BTreeSet;
 
 impl Model {
     /// Reads a model in Ivy's notation. It may `include` the built-in files ([`crate::source`]).
@@ -28,10 +31,16 @@ impl Model {
         included: &mut Vec<String>,
     ) -> Parsed<Model> {
         let text = text.trim_start_matches('\u{feff}');
-        let mut parser = Parser { tokens: Tokens::new(text)?, model: self };
+        let mut parser = Parser {
+            tokens: Tokens::new(text)?,
+            model: self,
+            fixed: BTreeSet::new(),
+            read_axioms: 0,
+        };
         while !parser.tokens.peek().is_empty() {
             if !parser.tokens.take("include") {
                 parser.declaration()?;
+                parser.refuse_changing_axioms()?;
                 continue;
             }
             let name = parser.tokens.name()?;
@@ -50,13 +59,16 @@ impl Model {
 struct Parser<'a> {
     tokens: Tokens<'a>,
     model: Model,
+    /// The symbols that the first `read_axioms` axioms of the model read.
+    fixed: BTreeSet<SymbolId>,
+    read_axioms: usize,
 }
 
 impl<'a> Parser<'a> {
     fn declaration(&mut self) -> Parsed<()> {
         let sentence = self.tokens.comment();
         if self.tokens.take("type") {
-            let name = self.new_name()?;
+            let name = self.name_in_formulas()?;
             self.model.sorts.push(name);
         } else if self.tokens.take("relation") {
             self.symbol(false)?;
@@ -67,12 +79,24 @@ impl<'a> Parser<'a> {
             self.model.axioms.push(axiom);
         } else if self.tokens.take("invariant") {
             let invariant = self.claim(sentence, &[])?;
+            // Each proof obligation, and its file, is named after its invariant.
+            if self.model.invariants.iter().any(|other| other.name == invariant.name) {
+                let problem = format!("two invariants have the label `{}`", invariant.name);
+                return Err(self.tokens.error(problem));
+            }
             self.model.invariants.push(invariant);
         } else if self.tokens.take("after") {
             self.init()?;
         } else if self.tokens.take("export") {
             self.tokens.expect("action")?;
             let (name, parameters) = (self.new_name()?, self.parameters()?);
+            if name == "init" {
+                return Err(self.tokens.error("`init` is a keyword; choose another name".into()));
+            }
+            self.refuse_twins(&parameters)?;
+            if let Some(Variable { name, .. }) = parameters.iter().find(|it| is_capital(&it.name)) {
+                return Err(self.reads_as_variable(name));
+            }
             self.tokens.expect("=")?;
             let action = self.body(Action { name, sentence, parameters, ..Action::default() })?;
             self.model.actions.push(action);
@@ -101,7 +125,7 @@ impl<'a> Parser<'a> {
     }
 
     fn new_name(&mut self) -> Parsed<String> {
-        let (name, model) = (self.tokens.name()?, &self.model);
+        let (name, model) = (self.tokens.new_name()?, &self.model);
         let is_action = model.actions.iter().any(|action| action.name == name);
         if is_action || model.sort(name).or(model.symbol(name)).is_some() {
             return Err(self.tokens.error(format!("`{name}` is declared twice")));
@@ -109,14 +133,62 @@ impl<'a> Parser<'a> {
         Ok(name.into())
     }
 
+    /// Consumes the name of a new type or symbol. Ivy reads a leading digit as a number.
+    fn name_in_formulas(&mut self) -> Parsed<String> {
+        let name = self.new_name()?;
+        if name.starts_with(|first: char| first.is_ascii_digit()) {
+            return Err(self.tokens.error(format!("`{name}` must begin with a letter")));
+        }
+        Ok(name)
+    }
+
+    fn reads_as_variable(&self, name: &str) -> SyntaxError {
+        self.tokens.error(format!("`{name}` would be a variable; begin it with a small letter"))
+    }
+
+    fn refuse_twins(&self, parameters: &[Variable]) -> Parsed<()> {
+        for (index, Variable { name, .. }) in parameters.iter().enumerate() {
+            if parameters[..index].iter().any(|earlier| earlier.name == *name) {
+                return Err(self.tokens.error(format!("two parameters are called `{name}`")));
+            }
+        }
+        Ok(())
+    }
+
+    /// Refuses a model that assigns a symbol which an axiom reads. A proof assumes the axioms in
+    /// each state, so it would ignore the states in which the assignment has made one false.
+    fn refuse_changing_axioms(&mut self) -> Parsed<()> {
+        let model = &self.model;
+        for axiom in &model.axioms[self.read_axioms..] {
+            self.fixed.extend(model.reads(&axiom.formula.body).into_iter().map(|read| read.0));
+        }
+        self.read_axioms = model.axioms.len();
+        let actions = model.actions.iter().chain([&model.init]);
+        let mut assignments = actions.flat_map(|action| &action.assignments);
+        if let Some(assignment) = assignments.find(|it| self.fixed.contains(&it.symbol)) {
+            let name = &model.symbols[assignment.symbol].name;
+            let problem = format!("`{name}` is assigned, but an axiom reads it; use an invariant");
+            return Err(self.tokens.error(problem));
+        }
+        Ok(())
+    }
+
     fn symbol(&mut self, has_result: bool) -> Parsed<()> {
-        let (name, variables) = (self.new_name()?, self.parameters()?);
+        let name = self.name_in_formulas()?;
+        if is_capital(&name) {
+            return Err(self.reads_as_variable(&name));
+        }
+        let variables = self.parameters()?;
         if variables.len() > MAX_ARITY {
             return Err(self.tokens.error(format!("`{name}` has more than {MAX_ARITY} arguments")));
         }
         let result = has_result.then(|| self.sort()).transpose()?;
         let is_derived = !has_result && self.tokens.take("=");
-        let definition = is_derived.then(|| self.scope(&variables).closed_formula()).transpose()?;
+        let mut definition = None;
+        if is_derived {
+            self.refuse_twins(&variables)?;
+            definition = Some(self.scope(&variables).definition()?);
+        }
         let parameters = variables.iter().map(|variable| variable.sort).collect();
         self.model.symbols.push(Symbol { name, parameters, result, definition });
         Ok(())
@@ -126,7 +198,8 @@ impl<'a> Parser<'a> {
         let mut parameters = Vec::new();
         if self.tokens.take("(") {
             while parameters.is_empty() || self.tokens.take(",") {
-                parameters.push(Variable { name: self.tokens.name()?.into(), sort: self.sort()? });
+                parameters
+                    .push(Variable { name: self.tokens.new_name()?.into(), sort: self.sort()? });
             }
             self.tokens.expect(")")?;
         }

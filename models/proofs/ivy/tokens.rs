@@ -32,6 +32,14 @@ impl<'a> Tokens<'a> {
     pub(super) fn new(text: &'a str) -> Parsed<Tokens<'a>> {
         let (mut rest, mut comment) = (Vec::new(), Vec::new());
         for (line, text) in (1..).zip(text.lines().flat_map(|line| line.split('\r'))) {
+            // Ivy 1.6 gives the operators other precedences.
+            if let Some(language) = text.strip_prefix("#lang").map(str::trim)
+                && line == 1
+                && !matches!(language, "ivy1.7" | "ivy1.8")
+            {
+                let problem = format!("the language is `{language}`; write `#lang ivy1.7`");
+                return Err(SyntaxError { line, problem });
+            }
             let (code, remark) = text.split_once('#').unwrap_or((text, ""));
             let mut code = code.trim();
             match remark.strip_prefix(' ') {
@@ -85,6 +93,15 @@ impl<'a> Tokens<'a> {
         }
     }
 
+    /// Consumes a name that the model introduces. A use of it must not read as a keyword.
+    pub(super) fn new_name(&mut self) -> Parsed<&'a str> {
+        let name = self.name()?;
+        if matches!(name, "true" | "false" | "forall" | "exists") {
+            return Err(self.error(format!("`{name}` is a keyword; choose another name")));
+        }
+        Ok(name)
+    }
+
     pub(super) fn unexpected(&self, wanted: &str) -> SyntaxError {
         match self.rest.last() {
             Some(&Token { text, line, .. }) => {
@@ -98,6 +115,11 @@ impl<'a> Tokens<'a> {
     pub(super) fn error(&self, problem: String) -> SyntaxError {
         SyntaxError { line: self.line, problem }
     }
+}
+
+/// Whether Ivy reads `name` as a variable.
+pub(super) fn is_capital(name: &str) -> bool {
+    name.starts_with(|first: char| first.is_ascii_uppercase())
 }
 
 fn is_letter(letter: char) -> bool {

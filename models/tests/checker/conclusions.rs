@@ -35,7 +35,7 @@ fn a_verdict_names_the_owners_only_if_a_named_node_makes_them_a_choice() {
     ] {
         let rest = format!("[search] {search} [expect] no-lost-write='holds'");
         let asked = scenario("", &format!("nodes={nodes} n=2 r=1 w=2"), script, &rest);
-        let report = Check::new(&asked).with_other_owners(false).run().unwrap();
+        let report = Check::new(&asked).with_variations(false).run().unwrap();
         let caveats = report.conclusions()[0].caveats().concat();
         assert_eq!(
             caveats.contains("only with the owners n0 and n1"),
@@ -226,7 +226,7 @@ fn a_verdict_under_last_writer_wins_says_whether_it_needs_equal_clocks() {
         assert_eq!(one.answer().contains(&but), one.name != "converges", "{report}");
     }
     assert_eq!(report.property(Property::Converges).unwrap().assumptions(), []);
-    let untried = Check::new(&asked).with_other_owners(false).run().unwrap();
+    let untried = Check::new(&asked).with_variations(false).run().unwrap();
     assert_eq!(
         untried.property(Property::Converges).unwrap().assumptions()[0].name,
         "skewed-clocks"

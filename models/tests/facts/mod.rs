@@ -57,7 +57,7 @@ impl Cause {
 /// the check finds.
 fn causes(name: &str, scenario: &Scenario, states: u64) -> Vec<Cause> {
     let limits = Limits { states: Some(states), threads: NonZero::new(1), ..Limits::default() };
-    let Ok(report) = Check::new(scenario).with_other_owners(false).limits(limits).run() else {
+    let Ok(report) = Check::new(scenario).with_variations(false).limits(limits).run() else {
         return Vec::new();
     };
     let explained = report.conclusions().into_iter().filter_map(|it| {

@@ -28,7 +28,7 @@ fn main() -> ExitCode {
         (scenario.expect, scenario.reaches) = (vec![(Property::Refines, None)], Vec::new());
         // Skip the scenario if the planted bug prevents its setup steps. That error does not show
         // that a node deviates from the proved model.
-        let check = Check::new(&scenario).with_other_owners(false);
+        let check = Check::new(&scenario).with_variations(false);
         let Ok(report) = check.limits(limits).run() else { continue };
         if report.refinement() == Refinement::Refuted {
             let trace = report.finding("refines").and_then(|finding| finding.trace);

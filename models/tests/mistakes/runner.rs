@@ -64,7 +64,7 @@ fn main() -> ExitCode {
         if only == "own" {
             // Save time by not repeating the check with other owners of the key. That could change
             // only a verdict's caveat, not the verdict.
-            check = check.with_other_owners(false);
+            check = check.with_variations(false);
         } else if !tells {
             check = check.testing_the_protocol();
         }

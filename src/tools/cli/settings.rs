@@ -6,24 +6,16 @@ use clap::{Arg, ArgMatches, Args, Command, FromArgMatches, value_parser};
 use dynamo_protocol::names::Problem;
 use dynamo_protocol::names::plain;
 use dynamo_protocol::quorum::level::Count;
-use dynamo_protocol::settings::{Given, Quorum, SETTINGS, Setting, Settings};
+use dynamo_protocol::settings::{Given, SETTINGS, Setting, Settings};
 use std::collections::BTreeMap;
 
 /// The cluster settings given on the command line. The defaults are those of a real node.
-///
-/// The verbs of the model checker set `IS_CHECKED`. Their defaults are strict quorums and no
-/// anti-entropy instead. Changing that would change the verdicts of existing commands.
 #[derive(Default)]
-pub(crate) struct SettingFlags<const IS_CHECKED: bool = false>(
-    pub(crate) BTreeMap<&'static str, Given>,
-);
+pub(crate) struct SettingFlags(pub(crate) BTreeMap<&'static str, Given>);
 
-impl<const IS_CHECKED: bool> SettingFlags<IS_CHECKED> {
+impl SettingFlags {
     /// The default settings. R and W are placeholders here: they default to a majority of N.
-    const DEFAULT: Settings = match IS_CHECKED {
-        true => Settings { quorum: Quorum::Strict, anti_entropy: false, ..Settings::new(3, 2, 2) },
-        false => Settings::new(3, 2, 2),
-    };
+    const DEFAULT: Settings = Settings::new(3, 2, 2);
 
     /// Returns `settings`, overridden by the flags that the user gave.
     pub(crate) fn over(&self, settings: Settings, nodes: Option<u32>) -> anyhow::Result<Settings> {
@@ -48,7 +40,7 @@ impl<const IS_CHECKED: bool> SettingFlags<IS_CHECKED> {
     }
 }
 
-impl<const IS_CHECKED: bool> Args for SettingFlags<IS_CHECKED> {
+impl Args for SettingFlags {
     fn augment_args(command: Command) -> Command {
         command.args(SETTINGS.iter().map(|setting| flag(setting, &Self::DEFAULT)))
     }
@@ -58,7 +50,7 @@ impl<const IS_CHECKED: bool> Args for SettingFlags<IS_CHECKED> {
     }
 }
 
-impl<const IS_CHECKED: bool> FromArgMatches for SettingFlags<IS_CHECKED> {
+impl FromArgMatches for SettingFlags {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
         let given = SETTINGS.iter().filter_map(|setting| {
             let text = matches.get_raw(setting.key)?.next()?.to_str()?;

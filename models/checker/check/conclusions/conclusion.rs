@@ -10,8 +10,7 @@
 
 use super::known::{Theorem, searched};
 use crate::check::planning::goal::{Goal, mechanisms};
-use crate::check::searching::follow_ups::Elsewhere;
-use crate::check::{Finding, Outcome, Report, Status, with_delays};
+use crate::check::{Finding, Outcome, Report, Status, Variation, with_delays};
 use crate::cluster_model::numbers::counted;
 use crate::cluster_model::{Explanation, kept_session, unnoticed_crash};
 use crate::scenario::{ClientOutcome, Mechanism, Property, Scenario};
@@ -53,10 +52,10 @@ pub struct Conclusion {
     /// happens. If a search for such an event hit a limit, the verdict only may be vacuous.
     is_vacuity_certain: bool,
     /// Clauses on what the check has not tried, although it could change the verdict: further
-    /// nodes, other clients, skewed clocks or late puts.
+    /// nodes or other clients.
     untried: Vec<String>,
-    /// If the verdict becomes the opposite when other nodes own the key, this names those nodes.
-    elsewhere: Option<String>,
+    /// The variation of the scenario to which `run` belongs, if any.
+    pub variation: Option<Variation>,
     /// A sentence that says which placements of the keys on the ring the verdict covers. `None` if
     /// the verdict covers all of them.
     pub placement: Option<String>,
@@ -74,7 +73,7 @@ pub struct Conclusion {
     /// property for an abstract model of the protocol.
     pub theorem: Option<Theorem>,
     /// The scenario's bound on delays (on how often a message is late). `None` if the scenario has
-    /// no bound, or if the verdict was shown without it.
+    /// no bound.
     pub delays: Option<u8>,
 }
 
@@ -139,16 +138,10 @@ impl Conclusion {
     }
 
     /// Returns a clause that says why a verdict such as "holds" or "never" is weaker than it seems.
-    /// The verdict may be vacuously true, other owners of the key may reverse it, or the check may
-    /// have left out something that matters. Returns `None` if nothing of this applies.
+    /// The verdict may be vacuously true, or the check may have left out something that matters.
+    /// Returns `None` if neither applies.
     pub fn reservation(&self) -> Option<String> {
-        let mut clauses: Vec<String> = Vec::new();
-        if let Some(why_vacuous) = &self.empty {
-            clauses.push(why_vacuous.clone());
-        } else if let Some(owners) = &self.elsewhere {
-            let opposite = self.opposite();
-            clauses.push(format!("it is {opposite} with {owners}"));
-        }
+        let mut clauses = Vec::from_iter(self.empty.clone());
         clauses.extend_from_slice(&self.untried);
         if clauses.is_empty() { None } else { Some(clauses.join("; ")) }
     }
@@ -221,9 +214,13 @@ impl Conclusion {
         if is_property_or_outcome { Some(Explanation::of(run, self.line.as_ref())) } else { None }
     }
 
-    /// The text of [`Conclusion::explanation`]. `None` if there is nothing to say.
+    /// The text of [`Conclusion::explanation`], and the variation of the scenario that the run
+    /// needs. `None` if there is nothing to say.
     pub fn cause(&self) -> Option<String> {
-        let text = self.explanation()?.text();
+        let mut text = self.explanation()?.text();
+        if let (Some(variation), Some(run)) = (self.variation, &self.run) {
+            text = format!("{text} {}", variation.remark(run)).trim_start().into();
+        }
         if text.is_empty() { None } else { Some(text) }
     }
 
@@ -369,7 +366,7 @@ impl Report {
             empty: None,
             is_vacuity_certain: space.has_sought_all_witnesses(),
             untried: Vec::new(),
-            elsewhere: None,
+            variation: finding.variation,
             placement: None,
             larger: None,
             gaps: Vec::new(),
@@ -395,16 +392,14 @@ impl Report {
     /// as "holds" or "never": the bounds of the search, the behaviours of real nodes that it left
     /// out, and the reasons why the verdict may be vacuously true.
     fn add_limits_to_conclusion(&self, finding: &Finding, conclusion: &mut Conclusion) {
-        let Finding { space, variations, .. } = finding;
+        let space = &finding.space;
         let scenario = space.scenario();
         let is_property_or_outcome = conclusion.goal.has_flag();
-        // The scenario may bound the number of late messages. If the deciding search did not need
-        // that bound, the verdict does not name it.
-        if is_property_or_outcome && let Some(method) = finding.method {
-            conclusion.delays = method.bound(scenario);
-        }
         if let Some(delays) = conclusion.delays {
             conclusion.scope += &format!(" {}", with_delays(delays));
+        }
+        for assumption in finding.assumptions() {
+            conclusion.scope.extend(assumption.scope_in(scenario));
         }
         let continues_saved_trace = space.has_past;
         if continues_saved_trace {
@@ -434,29 +429,16 @@ impl Report {
         }
 
         conclusion.empty = finding.why_empty();
-        conclusion.larger = variations.larger.clone();
+        conclusion.larger = finding.larger.clone();
         // Warn if other clients might break the property. A vacuous verdict has a warning already.
         if let Some(property) = conclusion.property()
             && conclusion.empty.is_none()
         {
             conclusion.untried.extend(super::clients::reservation(scenario, property));
         }
-
-        // After the verdicts, short extra searches may have tried skewed clocks, late puts and
-        // other owners of the key. Name each of these changes that reverses the verdict.
-        if variations.holds_with_skew == Some(false) {
-            conclusion.untried.push(format!("it is {} if clocks disagree", conclusion.opposite()));
-        }
-        if variations.needs_late_put {
-            let late = "if a put arrives after its client has given up (--with late-puts)";
-            conclusion.untried.push(format!("it is {} {late}", conclusion.opposite()));
-        }
-        match &variations.elsewhere {
-            // Nothing is known about other owners.
-            None => {}
-            // The verdict is the same whichever nodes own the key, so it needs no such caveat.
-            Some(Elsewhere::Same) => conclusion.placement = None,
-            Some(Elsewhere::Opposite(owners)) => conclusion.elsewhere = Some(owners.clone()),
+        // The reason for a vacuous verdict may not apply in another placement.
+        if finding.covered.contains(&Variation::OtherOwners) && conclusion.empty.is_none() {
+            conclusion.placement = None;
         }
     }
 

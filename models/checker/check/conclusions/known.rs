@@ -177,12 +177,11 @@ impl Query<'_> {
     fn known_of(&self, goal: Goal) -> Known {
         let [word_with_run, word_without_run] =
             [true, false].map(|has_run| goal.word(goal.status(has_run)));
-        let (verdict, method) = self.verdict(goal);
+        let (verdict, _) = self.verdict(goal);
         let is_open = verdict == Verdict::Inconclusive;
         let finished = self.finished_placements(goal);
         let placements = self.tasks_for(goal).count();
-        let delay_bound = method.and_then(|method| method.bound(self.scenario));
-        let words = match (verdict, delay_bound) {
+        let words = match (verdict, self.scenario.search.delays) {
             (Verdict::Refuted(_), _) => word_with_run.into(),
             (Verdict::Holds, None) => word_without_run.into(),
             (Verdict::Holds, Some(delays)) => format!("{word_without_run} {}", with_delays(delays)),

@@ -1,50 +1,48 @@
-//! Says in one sentence how a check has reached its verdicts.
+//! Says in a few words how a check has reached its verdicts.
 
 use crate::check::{Finding, Method, Report};
 use crate::cluster_model::numbers::{counted, grouped};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// Returns a sentence on the number of states and the kinds of search, such as `Searched 385
-/// states: an abstraction of the runs.`
+/// Returns a sentence for each kind of search that has given a verdict without a run, such as
+/// `Searched 28 states: an abstraction of the runs.` The number is the size of the searches that
+/// have decided. For open verdicts, and if each verdict has a run, it is that of all searches.
 pub fn method_line(report: &Report) -> String {
-    let methods = methods_of_verdicts_without_run(report);
-    // Name each kind of search that was used. Add its number of verdicts, unless it gave them all.
-    let mut clauses = Vec::new();
+    let findings = report.properties().iter().chain(report.outcomes());
+    let without_run = Vec::from_iter(findings.filter(|finding| finding.trace.is_none()));
+    let mut sentences = Vec::new();
     for (method, words) in [
         (Some(Method::Exhaustive), "every run"),
         (Some(Method::Bounded), "every run within the delays"),
         (Some(Method::Abstraction), "an abstraction of the runs"),
         (None, "some runs"),
     ] {
-        let count = methods.iter().filter(|used| **used == method).count();
-        if count == 0 {
-            // No verdict comes from this kind of search.
+        let own = Vec::from_iter(without_run.iter().filter(|finding| finding.method == method));
+        if own.is_empty() {
             continue;
         }
-        if count == methods.len() {
-            clauses.push(words.to_string());
-        } else {
-            clauses.push(format!("{words} for {}", counted(count, "verdict")));
+        // One search can decide several goals, so count each search once.
+        let searches = BTreeMap::from_iter(own.iter().flat_map(|finding| finding.deciding.clone()));
+        let states = if method.is_some() { searches.values().sum() } else { report.unique() };
+        let mut sentence = format!("{}: {words}", searched(states));
+        if own.len() < without_run.len() {
+            sentence += &format!(" for {}", counted(own.len(), "verdict"));
         }
+        sentences.push(sentence + ".");
     }
-    let states = report.unique();
-    let unit = if states == 1 { "state" } else { "states" };
-    let colon = if clauses.is_empty() { "" } else { ": " };
-    let mut text = format!("Searched {} {unit}{colon}{}.", grouped(states), clauses.join(", "));
+    if sentences.is_empty() {
+        sentences.push(searched(report.unique()) + ".");
+    }
 
     // The check can also show that an outcome never happens by checking a property that rules the
     // outcome out. Name each such property once.
     let ruling_properties = report.outcomes().iter().filter_map(Finding::lemma);
     for property in BTreeSet::from_iter(ruling_properties) {
-        text += &format!(" A \"never\" follows from {property}, which holds.");
+        sentences.push(format!("A \"never\" follows from {property}, which holds."));
     }
-    text
+    sentences.join(" ")
 }
 
-/// Returns the kind of search behind each verdict on a property or an outcome for which no run was
-/// found. The entry for an inconclusive verdict is `None`. Verdicts with a run are left out,
-/// because the run is their evidence, whichever search found it.
-fn methods_of_verdicts_without_run(report: &Report) -> Vec<Option<Method>> {
-    let findings = report.properties().iter().chain(report.outcomes());
-    findings.filter(|finding| finding.trace.is_none()).map(Finding::method).collect()
+fn searched(states: u64) -> String {
+    format!("Searched {} {}", grouped(states), if states == 1 { "state" } else { "states" })
 }

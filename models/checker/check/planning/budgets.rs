@@ -92,12 +92,6 @@ pub(crate) fn estimate(search: Search, states_of: impl Fn(Search) -> u64) -> u64
     }
 }
 
-/// Estimates the states of a search with this many `delays`, from those of the search without a
-/// delay.
-pub(crate) fn bounded_states(without_delays: u64, delays: u8) -> u64 {
-    without_delays.saturating_mul(STATES_PER_DELAY.pow(delays.into()))
-}
-
 /// Converts the number of states that the searches of one task have visited to a measure of time.
 /// The first `COLD_STATES` states count `COLD_FACTOR` times, because the caches are still empty.
 pub(crate) fn effort(states: u64) -> u64 {

@@ -91,12 +91,12 @@ impl Goal {
     pub(crate) fn expected(self, scenario: &Scenario) -> Option<Status> {
         match self {
             Goal::Violation(property) | Goal::Lemma(property) => {
-                match scenario.expect.iter().find(|(listed, _)| *listed == property) {
-                    Some((_, expected)) => expected.map(Status::from),
-                    // A property that the scenario does not list is one of the checker's own
-                    // assumptions about the protocol code, and so should hold.
-                    None => Some(Status::Holds),
+                // A property that the scenario does not list is one of the checker's own assumptions
+                // about the protocol code, and so should hold.
+                if scenario.expect.iter().all(|(listed, _)| *listed != property) {
+                    return Some(Status::Holds);
                 }
+                scenario.expectation(property).map(Status::from)
             }
             Goal::Outcome(Sought::Line(index)) => {
                 let line = &scenario.outcomes[index];

@@ -16,7 +16,7 @@ use crate::ideal_store::{Bounds, Call, CallKind, Clients, IdealSearch, Point, Re
 use crate::scenario::{
     ClientOutcome, Ending, MAX_STEPS, Op, Property, Scenario, Schedule, Versioning,
 };
-use crate::scenario::{Task, contradicts, is_calm, names_request};
+use crate::scenario::{Task, cannot_fail, contradicts, names_request};
 
 /// The most answers that the search of the ideal store (a store without nodes) tries. After that,
 /// the search gives up, and the check must search for the outcome itself.
@@ -36,11 +36,8 @@ pub fn ruling_out(scenario: &Scenario, line: &ClientOutcome) -> Option<Property>
         return None;
     }
 
-    // First rule: without a fault, a failed request violates `no-false-failure`. The rule does not
-    // apply if the members can change, because a node that is not a member may refuse a request.
-    let cannot_fail =
-        is_calm(&scenario.faults) && scenario.membership.is_none() && scenario.setup.is_empty();
-    if cannot_fail && line.endings.values().any(|ending| FAILURES.contains(ending)) {
+    // First rule: where no request may fail, a failed request violates `no-false-failure`.
+    if cannot_fail(scenario) && line.endings.values().any(|ending| FAILURES.contains(ending)) {
         return Some(Property::NoFalseFailure);
     }
 

@@ -34,9 +34,6 @@ const LEAST_STEPS: u64 = 500;
 const COARSE_STATES: u64 = 4_000;
 /// The search `small-change` needs up to this many states on six nodes.
 const SMALL_CHANGE_STATES: u64 = 500_000;
-/// A search with a bound on delays counts as slow from this many states on. It then takes longer
-/// than the coarse abstraction (it follows one request at a time) usually does on a layout change.
-const SLOW_BOUND_STATES: u64 = 100_000;
 /// The most states for an exhaustive search that tries to confirm an abstraction's counterexample
 /// with a real run.
 const CANDIDATE_STATES: u64 = 250_000;
@@ -255,47 +252,6 @@ pub(super) fn delays(input: &RowInput<'_>) -> Option<Plan> {
     let is_overdue = search == Delays(1) && input.budget >= QUICK_BUDGET;
     let divisor = if is_overdue { LARGE_BOUND_SHARE } else { BOUND_SHARE };
     input.plan_if_it_fits(search, input.budget / divisor)
-}
-
-/// Tries the coarse abstraction (it follows one request at a time) on a layout change, although the
-/// scenario has a bound on delays. A "holds" for all runs also covers the runs within the bound.
-/// The abstraction gets a part of the states that the bounded search would need.
-///
-/// Without this row, a join with `delays = 3` would take far longer than the same join without a
-/// bound.
-pub(super) fn beyond_bound(input: &RowInput<'_>) -> Option<Plan> {
-    let RowInput { query, task, goal, .. } = *input;
-    let may_use_abstraction = input.has_gossip()
-        && query.chooses_freely()
-        && query.actors.is_none()
-        && task.has_reached_all();
-    if !may_use_abstraction {
-        return None;
-    }
-    // The abstraction saves no time if the search with the bound on delays is needed anyway. That
-    // is so if the abstraction does not apply to some undecided goal of this task.
-    let needs_bounded_search = |other_goal: &Goal| {
-        query.is_open(task, *other_goal) && task.coarse_form(*other_goal).is_none()
-    };
-    if task.goals.iter().any(needs_bounded_search) {
-        return None;
-    }
-    // The search with the bound is also needed if the abstraction has failed in some placement of
-    // the keys: it could not be used there, or it has found a counterexample.
-    let abstraction_has_failed = |record: &Record| {
-        record.doubt.is_some() || record.candidates.iter().any(|candidate| candidate.goal == goal)
-    };
-    let mut records = query.tasks_for(goal).flat_map(|other_task| &other_task.records);
-    if records.any(abstraction_has_failed) {
-        return None;
-    }
-    let estimated_states = bounded_states(input.states(Delays(0)), query.scenario.search.delays?);
-    if estimated_states < SLOW_BOUND_STATES {
-        return None;
-    }
-    let budget =
-        estimated_states.min(input.half_the_limit()) / BOUND_SHARE / input.cost_of_gossip();
-    input.plan(task.coarse_form(goal)?, budget.min(QUICK_BUDGET / GROWTH))
 }
 
 /// Searches the runs with at most 0, 1, 2, ... delays (such as late messages), up to the scenario's

@@ -53,7 +53,6 @@ const TABLE: &[Row] = &[
     ("last-put",         Open,    &[Opening],               &[Usual],                           rows::last_put),
     ("abstraction",      Open,    &[Rounds, Last],          &[Usual, Suite, Saved],             rows::abstraction),
     ("delays",           Open,    &[Rounds],                &[Usual, Suite, Saved],             rows::delays),
-    ("beyond-bound",     Open,    &[Rounds],                &[Bounded],                         rows::beyond_bound),
     ("within-bound",     Open,    &[Rounds, Last],          &[Bounded],                         rows::within_bound),
     ("heartbeats",       Open,    &[Rounds],                &[Usual, Suite, Saved, Bounded],    rows::heartbeats),
     ("extra-heartbeats", Covered, &[Rounds, Last],          ALL_MODES,                          |input| gap_searches::heartbeats(input.task, input.goal)),

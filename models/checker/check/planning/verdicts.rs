@@ -48,12 +48,6 @@ impl Method {
             Method::Bounded => "bounded",
         }
     }
-
-    /// Returns the bound on delays that limits a verdict of this method. A verdict of an
-    /// abstraction has no bound, even if the scenario sets one.
-    pub(crate) fn bound(self, scenario: &Scenario) -> Option<u8> {
-        if self == Method::Abstraction { None } else { scenario.search.delays }
-    }
 }
 
 impl Query<'_> {
@@ -197,7 +191,16 @@ impl Query<'_> {
     /// and has examined `goal` in each. The gap searches, which add missed heartbeats and a
     /// restarted node's check of its disk, may still be missing.
     pub(crate) fn covering_search(&self, task: &Task, goal: Goal) -> Option<Method> {
-        task.searches_that_cleared(goal).find_map(|search| match search {
+        self.covering_record(task, goal).map(|(_, method)| method)
+    }
+
+    /// Like [`Query::covering_search`], but also returns the record of that search.
+    pub(crate) fn covering_record<'t>(
+        &self,
+        task: &'t Task,
+        goal: Goal,
+    ) -> Option<(&'t Record, Method)> {
+        let method_of = |record: &Record| match record.plan.search {
             Search::Full => Some(Method::Exhaustive),
             Search::Coarse(_) => Some(Method::Abstraction),
             Search::Abstraction if !self.is_in_doubt(task, goal) => Some(Method::Abstraction),
@@ -207,7 +210,9 @@ impl Query<'_> {
             }
             // All other searches cover only some of the runs, or have left the goal in doubt.
             _ => None,
-        })
+        };
+        let mut cleared = task.records.iter().filter(|record| record.cleared.contains(&goal));
+        cleared.find_map(|record| Some((record, method_of(record)?)))
     }
 
     /// Returns the counterexamples for `goal` that the abstractions of `task` have found, and for

@@ -1,10 +1,10 @@
-//! Short searches that follow once the verdicts are known. They never change a verdict, but may add
-//! a remark to it:
+//! Short searches that follow the main searches of a check:
 //!
 //! - Does each fault and mechanism of the scenario happen in some run? If not, a "holds" is empty
 //!   (vacuously true).
-//! - Does the verdict change if the key has other owners, if clocks disagree, or if a put arrives
-//!   late?
+//! - Is there a run with other owners, with clocks that disagree, or with a late put
+//!   (`variations.rs`)? Such a run becomes the verdict.
+//! - Does a run need all its kinds of fault (`needless_faults.rs`)?
 //! - If an outcome never happens, does it happen with further siblings in the answers?
 //!
 //! Each of these searches has a small budget of states within the user's limits, and is listed in
@@ -12,12 +12,11 @@
 //! missed heartbeats and a restarted node's check of its disk.
 
 use super::summary::Searched;
-use crate::check::assumptions::{assumes_equal_clocks, assumes_no_late_put};
 use crate::check::planning::budgets::GROWTH;
 use crate::check::planning::placed_models::PlacedModels;
 use crate::check::planning::query::Query;
 use crate::check::space::SearchSpace;
-use crate::check::{Deadline, Finding, Gap, Method, Report};
+use crate::check::{Deadline, Finding, Method, Report};
 use crate::clock::Instant;
 use crate::cluster_model::Demand;
 use crate::cluster_model::{Witnesses, begins_alike_anywhere, has_untried_placements, premises_of};
@@ -28,14 +27,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Other owners of the key are tried only after a check of at most this many states.
-const CHEAP_STATES: u64 = 50_000;
-/// The most states of the search with other owners of the key, for all placements together.
-const PLACEMENT_STATES: u64 = 300_000;
-/// The most states of the search with clocks that disagree.
-const SKEW_STATES: u64 = 60_000;
-/// The most states of the search with a put that arrives after its client has given up.
-const LATE_PUT_STATES: u64 = 60_000;
 /// The most states of the search for an outcome with further siblings in its answers.
 const LARGER_STATES: u64 = 100_000;
 /// The search for witnesses (example runs that show that a verdict is not vacuous) gets this much
@@ -44,57 +35,26 @@ const GRACE: Duration = Duration::from_millis(300);
 /// The line of `[outcomes]` in a scenario that this file has changed. It keeps at most one line.
 const ONLY_LINE: Sought = Sought::Line(0);
 
-/// What the verdict would be in the placements of the key that the scenario does not try.
-#[derive(Clone, Debug)]
-pub(crate) enum Elsewhere {
-    /// The verdict is the same in all other placements.
-    Same,
-    /// The property is violated, or the outcome happens, if the key has the owners that this text
-    /// names.
-    Opposite(String),
-}
-
-/// What the searches of this file have shown about one verdict that has no run.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Variations {
-    /// The verdict if the key has other owners, if that is known.
-    pub(crate) elsewhere: Option<Elsewhere>,
-    /// Whether the verdict stays the same with clocks that disagree, if that is known.
-    pub(crate) holds_with_skew: Option<bool>,
-    /// Whether an outcome that never happens in the scenario does happen if a put arrives after its
-    /// client has given up.
-    pub(crate) needs_late_put: bool,
-    /// For an outcome that never happens: answers that do happen, and differ from the outcome only
-    /// by further siblings.
-    pub(crate) larger: Option<ClientOutcome>,
-}
-
-/// Executes the follow-up searches, which add remarks to the verdicts of a finished check.
+/// Executes the follow-up searches of a finished check.
 pub(crate) struct FollowUp<'a> {
     /// The finished check, with the records of its searches.
     pub(crate) query: &'a Query<'a>,
-    /// Whether to try other owners of the key, clocks that disagree, and late puts.
-    pub(crate) varies_scenario: bool,
     /// Receives the counts so far, and returns false to interrupt a search.
     pub(crate) progress: &'a mut dyn FnMut(&Progress) -> bool,
 }
 
 impl FollowUp<'_> {
-    /// Executes all follow-up searches that apply, and adds their results to `report`.
-    pub(crate) fn complete(&mut self, report: &mut Report) {
+    /// Adds the remarks on the verdicts without a run to `report`.
+    pub(crate) fn add_remarks(&mut self, report: &mut Report) {
         // Each line of `[outcomes]` has its own space. It needs follow-ups if it never happens.
         let mut spaces = vec![Arc::clone(&report.space)];
         let never = report.outcomes().iter().filter(|line| line.status.has_no_run());
         spaces.extend(never.map(|line| Arc::clone(&line.space)));
         for space in &spaces {
             self.witnesses(report, space);
-            // The other searches check a changed scenario from its start. They do not apply if the
-            // check continues a saved run, or if the caller does not report what a "holds" leaves
-            // out.
+            // That search checks a changed scenario from its start. It does not apply if the check
+            // continues a saved run, or if the caller does not report what a "holds" leaves out.
             if !space.has_past && !self.query.is_brief {
-                self.other_owners(report, space);
-                self.skewed_clocks(report, space);
-                self.late_puts(report, space);
                 self.larger_answers(report, space);
             }
         }
@@ -155,85 +115,6 @@ impl FollowUp<'_> {
         list_search(report, "witnesses", search.states, end, began);
     }
 
-    /// Checks the properties that hold again, with the key at each other place on the ring. It does
-    /// so only if the check itself was cheap. Returns `None` if it has searched nothing.
-    fn other_owners(&mut self, report: &mut Report, space: &Arc<SearchSpace>) -> Option<()> {
-        let may_try = self.varies_scenario && states_for_verdicts(report, space) <= CHEAP_STATES;
-        // Skip the properties that hold only vacuously, because the reason for that may not apply
-        // in another placement.
-        let meaningful = holding(report, space).filter(|finding| finding.why_empty().is_none());
-        let properties = Vec::from_iter(meaningful.map(|finding| finding.goal.flag()));
-        if !may_try || properties.is_empty() || !has_untried_placements(space.scenario()) {
-            return None;
-        }
-        let mut scenario = scenario_asking_only(space, &properties);
-        scenario.try_keys_anywhere();
-        // `whole` is the report for the whole ring.
-        let whole =
-            self.check_changed(report, space, ("other-owners", PLACEMENT_STATES), &scenario)?;
-        // Whether that report has all placements. A check omits some if there are too many, or if
-        // the scenario's `[past]` or `setup` is impossible in them.
-        let has_all = whole.space.placed.missed == 0 && begins_alike_anywhere(&scenario);
-        for changed in
-            whole.findings.iter().filter(|changed| properties.contains(&changed.goal.flag()))
-        {
-            let original = original_of(changed, report, space)?;
-            if let Some(run) = &changed.trace {
-                original.variations.elsewhere =
-                    Some(Elsewhere::Opposite(run.model.owners_in_words()));
-            } else if has_all && holds_as_widely(changed, original) {
-                original.variations.elsewhere = Some(Elsewhere::Same);
-            }
-        }
-        Some(())
-    }
-
-    /// Checks the properties that hold again, with clocks that disagree. It does so only if clocks
-    /// can decide between two writes. Returns `None` if it has searched nothing.
-    fn skewed_clocks(&mut self, report: &mut Report, space: &Arc<SearchSpace>) -> Option<()> {
-        let properties = Vec::from_iter(holding(report, space).map(|finding| finding.goal.flag()));
-        let relies_on_equal_clocks =
-            !properties.is_empty() && assumes_equal_clocks(space.scenario());
-        if !self.varies_scenario || !relies_on_equal_clocks {
-            return None;
-        }
-        let mut scenario = scenario_asking_only(space, &properties);
-        scenario.faults.skewed_clocks = true;
-        revalidate(&mut scenario).ok()?;
-        let skewed =
-            self.check_changed(report, space, ("skewed-clocks", SKEW_STATES), &scenario)?;
-        let has_all_placements = skewed.space.placed.missed == 0;
-        for changed in &skewed.findings {
-            let Some(original) = original_of(changed, report, space) else { continue };
-            if changed.trace.is_some() {
-                original.variations.holds_with_skew = Some(false);
-            } else if has_all_placements && holds_as_widely(changed, original) {
-                original.variations.holds_with_skew = Some(true);
-            }
-        }
-        Some(())
-    }
-
-    /// If `space` is that of an outcome that never happens, looks for that outcome again, with one put
-    /// that arrives after its client has given up. Returns `None` if it has no result.
-    fn late_puts(&mut self, report: &mut Report, space: &Arc<SearchSpace>) -> Option<()> {
-        let original = space.scenario();
-        let applies = self.varies_scenario
-            && assumes_no_late_put(original)
-            && sought_line(original).is_some();
-        if !applies {
-            return None;
-        }
-        let no_properties: &[Property] = &[];
-        let mut scenario = scenario_asking_only(space, no_properties);
-        FaultSwitch::LATE_PUTS.set(&mut scenario.faults, true);
-        revalidate(&mut scenario).ok()?;
-        let late = self.check_changed(report, space, ("late-puts", LATE_PUT_STATES), &scenario)?;
-        let changed = &late.findings[0];
-        original_of(changed, report, space)?.variations.needs_late_put = changed.trace.is_some();
-        Some(())
-    }
-
     /// If `space` is that of an outcome that never happens, looks for the same answers with further
     /// siblings. A user who asks for `v1` often also means `v1|v2`. Returns `None` if it finds no
     /// such answers.
@@ -256,14 +137,14 @@ impl FollowUp<'_> {
         let mut answers = changed.trace.as_ref()?.outcome();
         // Show only the requests for which the user's line gives an exact answer.
         answers.endings.retain(|request, _| line.endings.contains_key(request));
-        original_of(changed, report, space)?.variations.larger = Some(answers);
+        original_of(changed, report, space)?.larger = Some(answers);
         Some(())
     }
 
     /// Checks the changed `scenario` within `budget` states, and lists that check in `report` under
     /// the name `kind`. `space` has the models of the original scenario. Returns the report of the
     /// new check, or `None` if no model can be built for the scenario.
-    fn check_changed(
+    pub(super) fn check_changed(
         &mut self,
         report: &mut Report,
         space: &Arc<SearchSpace>,
@@ -288,7 +169,7 @@ impl FollowUp<'_> {
         let mut query = Query::new(scenario, Deadline::start(limits));
         // A brief check skips the optional searches that cover all runs with missed heartbeats.
         // The new check needs them only to match an original verdict that covers these runs.
-        query.is_brief = !flagged(report, space).any(|finding| finding.covers_heartbeats);
+        query.is_brief = !holding(report, space).any(|finding| finding.covers_heartbeats);
         query.ask([&placed], Property::ALL);
         // The limit on states does not apply to gap searches, which add missed heartbeats and a
         // restarted node's check of its disk. To keep this check short, the tasks divide a small
@@ -345,7 +226,7 @@ fn steps_for(coverage: &Coverage, event: Demand) -> Option<u64> {
 
 /// Returns the scenario of `space` with fewer things to check. If the space is that of an outcome,
 /// the result asks only for that outcome. Otherwise it asks only for `properties`.
-fn scenario_asking_only(space: &SearchSpace, properties: &[Property]) -> Scenario {
+pub(super) fn scenario_asking_only(space: &SearchSpace, properties: &[Property]) -> Scenario {
     let mut scenario = space.scenario().clone();
     let outcome = sought_line(space.scenario());
     let is_expected_to_happen = true;
@@ -359,14 +240,11 @@ fn scenario_asking_only(space: &SearchSpace, properties: &[Property]) -> Scenari
     scenario
 }
 
-/// Whether the verdict `changed` has no run, and covers at least the runs with missed heartbeats
-/// that the verdict `original` covers.
-fn holds_as_widely(changed: &Finding, original: &Finding) -> bool {
-    // The pairs are compared from the left: to cover all runs with missed heartbeats beats any
-    // bound on delays, and a higher bound beats a lower one.
-    let coverage =
-        |finding: &Finding| (finding.covers_heartbeats, finding.delays_in(Gap::Heartbeats));
-    changed.status.has_no_run() && coverage(changed) >= coverage(original)
+/// Returns the spaces of `report`: that of its properties, and one for each line of `[outcomes]`.
+pub(super) fn spaces(report: &Report) -> Vec<Arc<SearchSpace>> {
+    let mut spaces = vec![Arc::clone(&report.space)];
+    spaces.extend(report.outcomes().iter().map(|line| Arc::clone(&line.space)));
+    spaces
 }
 
 /// Whether `finding` is about a built-in property or an outcome that was sought in `space`.
@@ -374,18 +252,24 @@ fn is_flagged_in(finding: &Finding, space: &Arc<SearchSpace>) -> bool {
     finding.goal.has_flag() && Arc::ptr_eq(&finding.space, space)
 }
 
-fn flagged<'r>(report: &'r Report, space: &Arc<SearchSpace>) -> impl Iterator<Item = &'r Finding> {
+pub(super) fn flagged<'r>(
+    report: &'r Report,
+    space: &Arc<SearchSpace>,
+) -> impl Iterator<Item = &'r Finding> {
     report.findings.iter().filter(move |finding| is_flagged_in(finding, space))
 }
 
 /// Returns the built-in properties of `space` that hold, or its outcome if that never happens.
-fn holding<'r>(report: &'r Report, space: &Arc<SearchSpace>) -> impl Iterator<Item = &'r Finding> {
+pub(super) fn holding<'r>(
+    report: &'r Report,
+    space: &Arc<SearchSpace>,
+) -> impl Iterator<Item = &'r Finding> {
     flagged(report, space).filter(|finding| finding.status.has_no_run())
 }
 
 /// Returns the finding of `report` in `space` that has the same goal as `changed`, which is from a
 /// check of a changed scenario.
-fn original_of<'r>(
+pub(super) fn original_of<'r>(
     changed: &Finding,
     report: &'r mut Report,
     space: &Arc<SearchSpace>,
@@ -395,7 +279,7 @@ fn original_of<'r>(
 }
 
 /// Returns the number of states that the searches for the verdicts of `space` have visited.
-fn states_for_verdicts(report: &Report, space: &SearchSpace) -> u64 {
+pub(super) fn states_for_verdicts(report: &Report, space: &SearchSpace) -> u64 {
     let passes = match space.sought() {
         Some(_) => report.passes_in(space),
         None => report.main().into_iter().chain(report.history()).collect(),

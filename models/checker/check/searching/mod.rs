@@ -16,6 +16,8 @@
 //! | `summary.rs` | converts the records to a report's results |
 //! | `early.rs` | announces results while the check goes on |
 //! | `follow_ups.rs` | short searches after the verdicts, which add remarks to them |
+//! | `variations.rs` | searches with other owners, skewed clocks and late puts |
+//! | `needless_faults.rs` | searches for a run with fewer kinds of fault |
 
 #[cfg(feature = "stateright")]
 pub(crate) mod actors;
@@ -23,6 +25,7 @@ pub(crate) mod caches;
 pub(crate) mod decide;
 pub(crate) mod early;
 pub(crate) mod follow_ups;
+mod needless_faults;
 pub(crate) mod other_runs;
 pub(crate) mod premise;
 pub(crate) mod reach;
@@ -31,3 +34,4 @@ pub(crate) mod searches;
 pub(crate) mod shorten;
 pub(crate) mod small_change;
 pub(crate) mod summary;
+mod variations;

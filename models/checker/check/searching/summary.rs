@@ -103,12 +103,20 @@ impl Query<'_> {
             expected: goal.expected(self.scenario),
             method,
             cleared: if is_partial { self.cleared_in_each(deciding).collect() } else { Vec::new() },
+            deciding: self.deciding_searches(deciding),
             heartbeats: self.heartbeats(deciding),
             covers_heartbeats: goal.has_flag()
                 && self.tasks_for(deciding).all(|task| task.covers_heartbeats(deciding)),
             lemma: if let Goal::Lemma(lemma) = deciding { Some(lemma) } else { None },
             ..Finding::new(goal, space, status, trace)
         })
+    }
+
+    /// Returns the number and the states of the search that has covered all runs for `goal`, in
+    /// each placement that has such a search.
+    fn deciding_searches(&self, goal: Goal) -> Vec<(usize, u64)> {
+        let records = self.tasks_for(goal).filter_map(|task| self.covering_record(task, goal));
+        records.map(|(record, _)| (record.number, record.states())).collect()
     }
 
     /// Converts `run` to a trace that names its goal.
@@ -201,7 +209,7 @@ impl Query<'_> {
         // that add missed heartbeats may have reached only a lower bound. The report says so
         // elsewhere, among the things that it does not cover.
         let (_, method) = self.verdict(goal);
-        let verdict_bound = method.and_then(|method| method.bound(self.scenario));
+        let verdict_bound = method.and(self.scenario.search.delays);
         self.tasks_for(goal).map(move |task| {
             let runs = match verdict_bound {
                 Some(delays) => Runs::UpTo(delays),

@@ -22,7 +22,7 @@ use crate::state::hashed::{fingerprint, long_fingerprint};
 use crate::state::{Action, Hashed, Host, Process};
 use dynamo_protocol::door::{Ambient, Effect, Timer};
 use dynamo_protocol::ids::NodeId;
-use dynamo_protocol::inspect::{forget_confirmations, forget_peers_behind};
+use dynamo_protocol::inspect::{forget_confirmations, set_peers_behind};
 use dynamo_scenario::Kind;
 use smallvec::SmallVec;
 
@@ -98,7 +98,7 @@ impl GossipSteps {
             let mut rest = Host::clone(&host);
             if let Process::Up(node) = &mut rest.process {
                 forget_confirmations(node);
-                forget_peers_behind(node, &[]);
+                set_peers_behind(node, &[]);
             }
             self.listeners.push(Listener { host, rest: long_fingerprint(&rest) });
             self.listeners.len() as u32 - 1

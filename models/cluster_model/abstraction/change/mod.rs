@@ -7,9 +7,19 @@
 //! |---|---|---|
 //! | `board.rs` | a gossip message travels to one node | the message is added to a set, the *board*, from which any node may receive it at any time |
 //! | `hearing.rs` | a node stores each peer's confirmation of a stage when it arrives | a node receives confirmations only right before a step that needs them |
-//! | `views.rs`, `repeats.rs` | a replica drops a request of another view, and the coordinator repeats it | the request stays in flight until the replica has that view |
+//! | `views.rs` | a replica drops a request of another view, and the coordinator repeats it | the request stays in flight until the replica has that view, or is lost without a fault |
 //!
 //! `shared.rs` caches the results of `hearing.rs` across the key placements of one check.
+//!
+//! The board forgets or postpones four parts of a node's state. `premises/` fills each of them in a
+//! copy of the node, and demands that the node's steps stay the same:
+//!
+//! | part | filled in |
+//! |---|---|
+//! | the other open requests | `isolation.rs` and `stages.rs` |
+//! | the suspected peers | `isolation.rs` |
+//! | the peers that are behind | `isolation.rs` |
+//! | the confirmations of the current stage | `confirmations.rs`, alone and beside open requests |
 //!
 //! An operator's command is still a separate step, as in the real model. So are each page of a
 //! refill, each handoff, and the cleanup after the change.
@@ -20,7 +30,6 @@
 
 pub(super) mod board;
 pub(super) mod hearing;
-mod repeats;
 pub(crate) mod shared;
 pub(super) mod views;
 

@@ -5,6 +5,9 @@
 //! needs it. A real node may receive that gossip first, and then take any other step. So this check
 //! runs both orders on the protocol code. The gossip followed by the step must give the same state
 //! and messages as the step followed by some prefix of that gossip.
+//!
+//! A node may have stored confirmations and other open requests at once. So the check also repeats
+//! the test of `isolation.rs` at the node state after the longest such gossip.
 
 use crate::abstraction::Abstraction;
 use crate::abstraction::change::board::is_announced;
@@ -17,7 +20,7 @@ use crate::state::{Envelope, Hashed, Host, Process};
 use dynamo_engine::Threads;
 use dynamo_protocol::door::Effect;
 use dynamo_protocol::ids::NodeId;
-use dynamo_protocol::inspect::forget_peers_behind;
+use dynamo_protocol::inspect::set_peers_behind;
 use std::collections::BTreeSet;
 
 /// The result of a sequence of events at one node: its state afterwards, and what it has sent.
@@ -34,6 +37,7 @@ impl Abstraction {
         &self,
         threads: (Threads, GoesOn<'_>),
         met: &Met,
+        pool: u32,
     ) -> Checked {
         let work = Vec::from_iter(&met.quiet_paths);
         let checked = each::<_, ()>(threads, &work, |&(number, paths), _| {
@@ -42,7 +46,7 @@ impl Abstraction {
             let events = met.events.get(number).into_iter().flatten();
             let events = events.filter(|event| !is_gossip_event(event));
             let alone = Vec::from_iter(events.map(|event| (event, self.followed(&start, event))));
-            let mut errors = Vec::new();
+            let (mut errors, mut fullest) = (Vec::new(), (0, start.host.clone()));
             for path in paths {
                 let gossip = Vec::from_iter(path.iter().map(|action| self.gossip_event(*action)));
                 let heard = gossip.iter().fold(start.clone(), |at, next| self.followed(&at, next));
@@ -51,7 +55,13 @@ impl Abstraction {
                     let real = self.followed(&heard, event);
                     errors.extend(self.is_reached(&start.host, postponed, &gossip, &real).err());
                 }
+                // The order of `paths` depends on the timing of threads, so compare by content.
+                if (path.len(), fingerprint(&heard.host)) > (fullest.0, fingerprint(&fullest.1)) {
+                    fullest = (path.len(), heard.host);
+                }
             }
+            let events = Vec::from_iter(alone.iter().map(|(event, _)| Event::clone(event)));
+            errors.extend(self.busy_steps_alike(&Hashed::new(fullest.1), pool, &events).err());
             errors.into_iter().min().map_or(Ok(()), Err)
         });
         checked.map(drop)
@@ -101,8 +111,10 @@ impl Abstraction {
             self.forget(&mut host, &|_| false);
             if let Process::Up(node) = &mut host.process {
                 let peers = self.nodes().map(|peer| NodeId(peer.into()));
-                let awaited = Vec::from_iter(peers.filter(|peer| node.waits_for(*peer)));
-                forget_peers_behind(node, &awaited);
+                let awaited = Vec::from_iter(
+                    peers.filter(|peer| node.is_behind(*peer) && node.waits_for(*peer)),
+                );
+                set_peers_behind(node, &awaited);
             }
             host
         };

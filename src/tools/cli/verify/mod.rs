@@ -129,7 +129,7 @@ fn read(file: &Path) -> anyhow::Result<String> {
     dynamo_text_files::read(file, MAX_TEXT_BYTES)
 }
 
-impl<const IS_CHECKED: bool> SettingFlags<IS_CHECKED> {
+impl SettingFlags {
     fn keys(&self) -> impl Iterator<Item = &'static str> + '_ {
         self.0.keys().copied()
     }

@@ -4,7 +4,7 @@ use super::order::Order;
 use crate::incident::{incident, small};
 use dynamo_models::analyses::incident::Incident;
 use dynamo_models::analyses::promises::words::broken;
-use dynamo_models::analyses::promises::{Promise, known};
+use dynamo_models::analyses::promises::{Promise, known, proved};
 use dynamo_models::cluster_model::hashed::fingerprint;
 use dynamo_models::scenario::{Fault, Op, Property, Versioning};
 use dynamo_properties::clients::{
@@ -12,6 +12,7 @@ use dynamo_properties::clients::{
 };
 use dynamo_protocol::door::{Effect, Ignored, Input, Note, Start};
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId};
+use dynamo_protocol::membership::{Command, Step as Change};
 use dynamo_protocol::message::{Answer, Operation as Asked, Refusal, Request};
 use dynamo_protocol::settings::Settings;
 use dynamo_udp::client::{context_name, value_name};
@@ -34,8 +35,11 @@ pub(super) struct Clients {
     steps: u64,
     /// The number of node restarts with an intact disk.
     restarts: u64,
-    /// The number of node restarts after a lost disk.
+    /// The number of node restarts after a lost or restored disk.
     losses: u64,
+    /// Whether the run has something that the theorems on reads leave out: a request with its own
+    /// level, a change of N, R or W, or a member that is declared down or up.
+    is_beyond_theorems: bool,
     /// The reason why checking stopped early, such as a gap in a journal; `None` while it
     /// continues.
     end: Option<String>,
@@ -76,6 +80,8 @@ pub struct ClientVerdicts {
     /// The reason why checking stopped early; `None` if all operations were checked.
     pub end: Option<String>,
     pub findings: Vec<Finding>,
+    /// The violated properties that a theorem guarantees for these settings and these faults.
+    pub guaranteed: Vec<Property>,
     /// The number of nodes, and their settings.
     cluster: (u32, Settings),
     /// The number of faults of each kind. Journals do not record network faults, so those have the
@@ -120,6 +126,7 @@ impl Clients {
             steps: 0,
             restarts: 0,
             losses: 0,
+            is_beyond_theorems: false,
             end: None,
             puts: BTreeSet::new(),
             gaps: BTreeMap::new(),
@@ -189,9 +196,13 @@ impl Clients {
                 (finding.verdict, finding.why) = (Verdict::NotJudged, Some(why));
             }
         }
+        let mut guaranteed = Vec::new();
         for finding in findings.iter_mut().filter(|it| it.verdict == Verdict::Refuted) {
             if let Some(assumption) = self.order.assumption(finding.property) {
                 finding.why = finding.why.take().map(|why| format!("{why} {assumption}"));
+            }
+            if !self.is_beyond_theorems && is_proved(cluster, finding.property, losses) {
+                guaranteed.push(finding.property);
             }
         }
         ClientVerdicts {
@@ -201,6 +212,7 @@ impl Clients {
             judged,
             end,
             findings,
+            guaranteed,
             cluster,
             faults,
         }
@@ -217,8 +229,12 @@ impl Clients {
             ));
         }
         match &step.input {
-            Input::Start(Start::Restart { .. } | Start::Restored { .. }) => self.restarts += 1,
-            Input::Start(Start::Amnesia { .. }) => self.losses += 1,
+            Input::Start(Start::Restart { .. }) => self.restarts += 1,
+            Input::Start(Start::Amnesia { .. } | Start::Restored { .. }) => self.losses += 1,
+            Input::Operator(Command::Down(_) | Command::Up(_))
+            | Input::Operator(Command::Stage(Change::Replication(_))) => {
+                self.is_beyond_theorems = true
+            }
             Input::Import { .. } => {
                 return Err(format!("{name} imported values, which no client has written"));
             }
@@ -241,6 +257,7 @@ impl Clients {
     fn call(&mut self, request: &Request) -> Result<(), String> {
         let RequestId { client, sequence } = request.id;
         let is_get = matches!(request.operation, Asked::Get);
+        self.is_beyond_theorems |= request.quorum.is_some();
         if self.latest.get(&client).is_some_and(|before| before.sequence >= sequence) {
             // A later request of this client was already seen, so the history checker cannot accept
             // this one. If it is a new put, it may still take effect, so stop checking its key.
@@ -318,6 +335,14 @@ impl Clients {
     fn tell(&mut self, client: ClientId, what: EventKind) -> Result<(), String> {
         self.judge.take(&Event { line: self.steps, client: client.to_string().into(), what })
     }
+}
+
+/// Whether a theorem proves `property` for a cluster with these nodes and settings, in a run that
+/// has lost `losses` disks.
+fn is_proved((nodes, settings): (u32, Settings), property: Property, losses: u64) -> bool {
+    let losses = u8::try_from(losses).unwrap_or(u8::MAX);
+    let promise = Promise::ALL.iter().find(|promise| promise.property() == property);
+    promise.is_some_and(|promise| proved(&small(nodes, settings), *promise, losses).is_some())
 }
 
 /// If `effect` is a successful answer to a client, returns the request's id and a hash of the

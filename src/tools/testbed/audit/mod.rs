@@ -111,9 +111,12 @@ impl Audit {
         self.refinement.as_ref()?.first_deviation.as_ref()
     }
 
-    /// Whether a node has differed from the protocol core, or from the proved model.
+    /// Whether a node has differed from the protocol core or from the proved model, or an answer
+    /// has violated a property that the settings guarantee.
     pub fn is_wrong(&self) -> bool {
-        self.deviation().is_some() || self.nodes.iter().any(|it| it.difference.is_some())
+        !self.clients.guaranteed.is_empty()
+            || self.deviation().is_some()
+            || self.nodes.iter().any(|it| it.difference.is_some())
     }
 }
 

@@ -101,7 +101,10 @@ fn as_text(audit: &Audit, coverage: Option<&Coverage>) -> String {
     });
     let deviates =
         |it: &Deviation| format!("{} took a step that the proved model forbids", it.node);
-    let wrong: Vec<String> = wrong.chain(audit.deviation().map(deviates)).collect();
+    let mut wrong: Vec<String> = wrong.chain(audit.deviation().map(deviates)).collect();
+    for property in &clients.guaranteed {
+        wrong.push(format!("an answer violates {property}, which these settings guarantee"));
+    }
     let first = match (wrong.is_empty(), verdicts.iter().any(NodeVerdict::is_partial)) {
         (false, _) => format!("Differs: {}.", wrong.join("; ")),
         (true, false) => format!("Conforms: the core does the same in all {inputs} inputs."),
@@ -205,6 +208,7 @@ fn clients_json(clients: &ClientVerdicts) -> Value {
         "answers": clients.answers,
         "judged-answers": clients.judged,
         "not-judged-after": clients.end,
+        "violated-guarantees": Vec::from_iter(clients.guaranteed.iter().map(|it| it.name())),
         "properties": clients.findings.iter().map(history::as_json).collect::<Vec<_>>(),
     })
 }

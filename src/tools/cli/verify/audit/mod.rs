@@ -25,8 +25,8 @@ use std::process::ExitCode;
 /// explains the format.
 #[derive(clap::Args)]
 #[command(after_help = "\
-Exit codes: 0 the nodes conform, or every judged promise holds for this history; 1 a node did something else than the core or the model, or an answer in \
-a history breaks a promise; 2 a limit or Ctrl-C came first, or a part cannot be judged; 64 bad usage or input.
+Exit codes: 0 the nodes conform, or every judged promise holds for this history; 1 a node did something else than the core or the model, an answer in \
+a journal violates what its settings guarantee, or an answer in a history breaks a promise; 2 a limit or Ctrl-C came first, or a part cannot be judged; 64 bad usage or input.
 
 Examples:
   dynamo audit journals --steps | grep cart

@@ -6,7 +6,7 @@ use crate::report::suite::{Checked, Named, names};
 use crate::report::tally::Tally;
 use crate::verify::columns::{hanging, paragraph};
 use dynamo_models::check::{Conclusion, method_line, placements, remarks};
-use dynamo_models::check::{Outcome, Report, with_delays};
+use dynamo_models::check::{Outcome, Report, Variation, with_delays};
 use dynamo_models::cluster_model::uncompared;
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::scenario::{UNTITLED, is_calm};
@@ -119,11 +119,15 @@ fn expectation(args: &CheckArgs, scenario: &Scenario, one: &Conclusion) -> Optio
     if one.outcome != Outcome::Different || args.question.with.adds() {
         return None;
     }
-    let is_listed = |property| scenario.expect.iter().any(|(listed, _)| *listed == property);
-    Some(if one.property().is_none_or(is_listed) {
-        format!(" The file expects `{}`.", one.opposite())
-    } else {
-        " Each check demands this property.".into()
+    let Some(property) = one.property() else {
+        return Some(format!(" The file expects `{}`.", one.opposite()));
+    };
+    Some(match scenario.expect.iter().find(|(listed, _)| *listed == property) {
+        None => " Each check demands this property.".into(),
+        // The user knows which property the command line has named.
+        Some(_) if one.run.is_some() && args.question.property.contains(&property) => return None,
+        Some((_, None)) => " It is expected to hold by default.".into(),
+        Some(_) => format!(" The file expects `{}`.", one.opposite()),
     })
 }
 
@@ -134,7 +138,7 @@ pub(super) fn way_to_see(args: &CheckArgs, named: &Named, one: &Conclusion) -> O
     let run = one.run.as_ref()?;
     let is_shown = match one.property() {
         Some(Property::Refines) if uncompared(&named.scenario).is_some() => true,
-        Some(_) => args.question.property.len() == 1,
+        Some(_) => args.question.property.len() == 1 || one.variation == Some(Variation::Delete),
         None => false,
     };
     Some(match is_shown {

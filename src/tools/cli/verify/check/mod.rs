@@ -64,8 +64,8 @@ use surprises::Surprises;
 /// node. With --property no-lost-write, both clients write. A property either holds in every run
 /// within the printed bounds, or is refuted by a counterexample.
 ///
-/// With --n, add --quorum sloppy --anti-entropy on to check what `dynamo cluster` runs. Without
-/// these flags, the check uses strict quorums and no anti-entropy.
+/// The settings have the same defaults as in `dynamo cluster`. A property that --property names is
+/// expected to hold. If neither a flag nor a file expects anything, no-lost-write and converges are.
 #[derive(Args, Default)]
 #[command(after_help = "\
 Exit codes: 0 every verdict is as expected, 1 one is not, 2 inconclusive (a limit or Ctrl-C came \
@@ -73,7 +73,7 @@ first), 64 bad usage or input.
 
 Examples:
   dynamo check --fail-fast
-  dynamo check --n 3 --r 2 --w 2 --quorum sloppy --anti-entropy on --quick
+  dynamo check --n 3 --r 2 --w 2 --faults crashes=1 --quick
   dynamo check hints --table --encoding actor")]
 pub(crate) struct CheckArgs {
     /// The scenarios to check: files, folders, or built-in scenarios and topics, given as NAME or
@@ -306,10 +306,10 @@ impl CheckArgs {
         if named.scenario.tier == Tier::Default && !self.question.with.adds() {
             check = check.testing_the_protocol();
         }
-        // Try other owners of the key only if the user asked for a single scenario, to save time. A
-        // shard may get a single scenario by chance, but must give the same results as the
-        // unsharded check.
-        check.with_other_owners(scenarios == 1 && self.shard.is_none())
+        // A test shows that no variation changes the verdict of a built-in scenario. So try them only
+        // if the user asked for a single scenario, to save time. A shard may get a single scenario
+        // by chance, but must give the same results as the unsharded check.
+        check.with_variations(scenarios == 1 && self.shard.is_none())
     }
 
     /// Gives `check` the reductions, the limits and the checkpoint folder of the flags.
@@ -366,8 +366,7 @@ impl CheckArgs {
         elapsed: Duration,
         tried: Option<&Tried>,
     ) -> String {
-        let mut text = self.question.assumption().unwrap_or_default();
-        text.extend(self.table.then(|| table::text(reports) + "\n"));
+        let mut text = if self.table { table::text(reports) + "\n" } else { String::new() };
         text += &match reports {
             [checked] if asked == 1 => answer::text(self, checked, elapsed),
             _ => summary::text(self, reports, asked, elapsed, tried),

@@ -24,7 +24,7 @@ pub(in crate::verify) struct ClusterFlags {
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     #[command(flatten)]
-    settings: SettingFlags<true>,
+    settings: SettingFlags,
     /// Number of nodes [default: N; N+1 if quorums are sloppy; with --config, all nodes of the file]
     #[arg(long, value_name = "COUNT")]
     nodes: Option<u8>,
@@ -48,8 +48,8 @@ pub(crate) struct Question {
     pub(in crate::verify) flags: ClusterFlags,
     #[arg(long, value_name = "KIND=COUNT,...", help = faults_help(), value_parser = faults)]
     pub(in crate::verify) faults: Option<FaultFlags>,
-    /// Check only this property; may be repeated. If exactly one property is refuted, its
-    /// counterexample is shown
+    /// Check only this property, and expect it to hold unless the file expects otherwise; may be
+    /// repeated. If exactly one property is refuted, its counterexample is shown
     #[arg(long, value_name = "PROPERTY")]
     pub(in crate::verify) property: Vec<Property>,
     #[command(flatten)]
@@ -151,7 +151,7 @@ impl Question {
     }
 
     /// Returns the sentences for the scenario's note that say where its settings and nodes come
-    /// from: a configuration file, or the defaults of this command.
+    /// from, if that is a configuration file.
     fn note(&self, has_zones: bool) -> String {
         match &self.flags.config {
             Some(file) if has_zones => format!(
@@ -164,10 +164,7 @@ impl Question {
                  ring is partitioned, nor what nodes weigh.",
                 file.display()
             ),
-            None if self.is_given("quorum") || self.is_given("anti-entropy") => String::new(),
-            None => " Quorums are strict and anti-entropy is off. A node has \
-                          --quorum sloppy --anti-entropy on."
-                .into(),
+            None => String::new(),
         }
     }
 
@@ -181,26 +178,6 @@ impl Question {
                 "--print needs one scenario: name it, as in `dynamo check hint --print`, or add --n, as in --n 3"
             ),
         }
-    }
-
-    /// Returns a warning to print first, if this check assumes other defaults than `dynamo cluster`
-    /// uses with the same flags. The warning names the difference, and the command that checks the
-    /// settings of `dynamo cluster`.
-    pub(super) fn assumption(&self) -> Option<String> {
-        if self.flags.config.is_some() || !self.flags.settings.keys().any(|key| key == "n") {
-            return None;
-        }
-        let (difference, flags) = match (self.is_given("quorum"), self.is_given("anti-entropy")) {
-            (false, false) => (
-                "This assumes strict quorums and no anti-entropy",
-                "--quorum sloppy --anti-entropy on",
-            ),
-            (false, true) => ("This assumes strict quorums", "--quorum sloppy"),
-            (true, false) => ("Anti-entropy is off in this check", "--anti-entropy on"),
-            (true, true) => return None,
-        };
-        let command = super::commands::this_and(flags);
-        Some(format!("{difference}. To check what `dynamo cluster` runs:\n  {command}\n"))
     }
 
     /// Returns the cluster's members as `--config` or `--zones` describes them. Returns `None` if
@@ -233,8 +210,7 @@ impl Question {
     }
 
     /// Applies `--delays`, `--with` and `--without` to `scenario`. If `--property` is given, keeps
-    /// only those properties. A property that the scenario does not list is added without an
-    /// expected verdict.
+    /// only those properties. A property that the scenario does not list is added.
     pub(crate) fn narrow(&self, scenario: &mut Scenario) -> anyhow::Result<()> {
         self.bound.apply(scenario)?;
         self.with.apply(scenario)?;

@@ -1,0 +1,104 @@
+//! Replaces a run by one with fewer kinds of fault, so that its cause blames only faults that it
+//! needs.
+//!
+//! Shortening alone cannot do this. A duplicate is also a delivery, and a lost answer is also a
+//! call, so a run without that step lacks more than the fault. A shortest run may also use a fault
+//! only to save steps.
+
+use super::follow_ups::{FollowUp, flagged, original_of, scenario_asking_only, spaces};
+use super::shorten::states_of;
+use crate::check::space::SearchSpace;
+use crate::check::{Finding, Method, Report};
+use crate::cluster_model::ClusterModel;
+use crate::scenario::{Fault, FaultCounts, Property};
+use crate::trace::Trace;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The most states of each search without one kind of fault.
+const STATES: u64 = 40_000;
+
+impl FollowUp<'_> {
+    /// Searches briefly without each kind of fault that a run of `report` uses, and prefers the run
+    /// of such a search, even if it is longer.
+    pub(crate) fn drop_needless_faults(&mut self, report: &mut Report) {
+        for space in &spaces(report) {
+            let mut tried = BTreeSet::new();
+            loop {
+                let mut untried = flagged(report, space).flat_map(with_fewer_faults);
+                let Some(fewer) = untried.find(|fewer| !tried.contains(fewer)) else { break };
+                drop(untried);
+                tried.insert(fewer);
+                self.seek_within(fewer, report, space);
+            }
+        }
+    }
+
+    /// Searches for runs with at most `faults`, for each finding of `space` whose run has more.
+    fn seek_within(
+        &mut self,
+        faults: FaultCounts,
+        report: &mut Report,
+        space: &Arc<SearchSpace>,
+    ) -> Option<()> {
+        let has_more = |finding: &&Finding| {
+            faults_of(finding).is_some_and(|own| faults.is_within(own) && faults != own)
+        };
+        let wanted = flagged(report, space).filter(has_more);
+        let properties = Vec::from_iter(wanted.map(|finding| finding.goal.flag()));
+        let mut scenario = scenario_asking_only(space, &properties);
+        for &fault in Fault::ALL {
+            scenario.faults.budgets[fault] = scenario.faults[fault].min(faults[fault]);
+        }
+        let changed = self.check_changed(report, space, ("fewer-faults", STATES), &scenario)?;
+        for finding in &changed.findings {
+            let Some(run) = finding.trace.as_ref().and_then(|run| self.in_own_scenario(run)) else {
+                continue;
+            };
+            // A search with missed heartbeats can add suspicions to `faults`.
+            if run.before(run.steps.len()).spent.is_within(faults)
+                && let Some(original) = original_of(finding, report, space)
+            {
+                (original.trace, original.method) = (Some(run), Some(Method::Narrowed));
+            }
+        }
+        Some(())
+    }
+
+    /// Replays `run` with the faults and the questions of the user's scenario.
+    fn in_own_scenario(&self, run: &Trace) -> Option<Trace> {
+        let mut scenario = run.model.scenario().clone().asking_as(self.query.scenario);
+        scenario.faults.budgets = self.query.scenario.faults.budgets;
+        let model = ClusterModel::varied(&scenario, run.model.variant().clone()).ok()?;
+        let model = if run.model.prunes() { model } else { model.without_pruning() };
+        let has_history = run.property == Some(Property::Linearizable);
+        let model = if has_history { model.with_history() } else { model };
+        let actions = run.actions_after_setup();
+        states_of(&model, &actions)?;
+        let mut trace = Trace::new(&model, run.property, &actions);
+        trace.may_be_longer = true;
+        (run.property.is_none() || trace.refutes()).then_some(trace)
+    }
+}
+
+/// Returns the faults of the run of `finding`, if it has a run of the scenario as it is written.
+fn faults_of(finding: &Finding) -> Option<FaultCounts> {
+    let run = finding.trace.as_ref().filter(|_| finding.variation.is_none())?;
+    Some(run.before(run.steps.len()).spent)
+}
+
+/// Returns the faults of the run of `finding`, once without each of their kinds. The faults of the
+/// scenario's `setup` stay.
+fn with_fewer_faults(finding: &Finding) -> Vec<FaultCounts> {
+    let Some(spent) = faults_of(finding) else { return Vec::new() };
+    let in_setup = finding.space.model().initial().spent;
+    let mut all = Vec::new();
+    for (fault, count) in spent.iter() {
+        if count > in_setup[fault] {
+            let mut fewer = spent;
+            fewer[fault] = in_setup[fault];
+            all.push(fewer);
+        }
+    }
+    all
+}
