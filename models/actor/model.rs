@@ -14,21 +14,19 @@ use crate::properties::{Claim, Numbered, UserProperty, numbered};
 use crate::snapshot::Snapshot;
 use crate::state::ActorState;
 use crate::state::history::{History, reaped};
-use crate::state::steps::{Slot, Steps};
+use crate::state::steps::Steps;
 use dynamo_cluster_model::hashed::Hashed;
 use dynamo_cluster_model::placements::{Placements, has_changes};
-use dynamo_cluster_model::search::{self, Duty, Goal, Known, Marks, Space, Spent};
-use dynamo_cluster_model::{
-    Action, ClusterModel, Disk, Event, ModelError, Packed, State, Variant, client_of,
-};
-use dynamo_cluster_model::{DelayBound, is_dropped, model_like};
+use dynamo_cluster_model::search::{Duty, Goal, Known, Marks, Space, Spent};
+use dynamo_cluster_model::{Action, ClusterModel, Disk, ModelError, State, Variant, client_of};
+use dynamo_cluster_model::{DelayBound, Packed, PackedAction, PackedState, Repeating, model_like};
 use dynamo_engine as engine;
 use dynamo_protocol::door::{Effect, Effects, Input};
-use dynamo_protocol::ids::{NodeId, RequestId};
+use dynamo_protocol::ids::RequestId;
 use dynamo_protocol::node::Node;
 use dynamo_scenario::Scenario;
 use stateright::{Model, Path};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// A scenario, modelled with Stateright actors. This type implements [`stateright::Model`], so you
 /// can call `checker()` on it.
@@ -48,8 +46,11 @@ pub struct ActorCluster {
     pub(crate) goal: Marks,
     pub(crate) bound: Option<DelayBound>,
     /// The clients' history (calls and answers) with which the initial state begins.
-    history: Hashed<History>,
-    steps: Arc<Steps>,
+    pub(crate) history: History,
+    /// `cluster` in its compact form, which caches the steps of the actors.
+    pub packed: Arc<Packed>,
+    /// Set if background messages repeat. The model then has more runs than the scenario.
+    pub repeating: Option<Arc<Repeating>>,
 }
 
 impl Model for ActorCluster {
@@ -61,11 +62,12 @@ impl Model for ActorCluster {
     }
 
     fn actions(&self, state: &ActorState, actions: &mut Vec<Action>) {
-        actions.extend(Space::actions(self, state));
+        let packed = Space::actions(self, state);
+        actions.extend(packed.into_iter().map(|action| self.packed.unpack_action(action)));
     }
 
     fn next_state(&self, state: &ActorState, action: Action) -> Option<ActorState> {
-        let after = self.after(state, &action, &mut Marks::default());
+        let after = self.step(state, &self.packed.pack_action(action), &mut Marks::default());
         (self.bound.is_some() == after.delayed.is_some()).then_some(after)
     }
 
@@ -78,7 +80,7 @@ impl Model for ActorCluster {
     }
 
     fn format_step(&self, state: &ActorState, action: Action) -> Option<String> {
-        Some(self.cluster.describe(&self.next_state(state, action)?.cluster))
+        Some(self.cluster.describe(self.next_state(state, action)?.cluster()))
     }
 
     fn as_svg(&self, path: Path<ActorState, Action>) -> Option<String> {
@@ -111,8 +113,7 @@ impl ActorCluster {
     /// delay is a deviation from the default schedule, such as one late message (`docs/search.md`).
     /// With this bound, a search can follow a layout change to its end.
     pub fn with_delays(scenario: &Scenario, delays: u8) -> Result<ActorCluster, ModelError> {
-        let cluster = one_placement(scenario, Variant::default())?;
-        Ok(ActorCluster::over(cluster.packed().into(), cluster, Some(delays)))
+        Ok(ActorCluster::of(scenario)?.within(Some(delays)))
     }
 
     /// Builds the actors for a modified protocol: every node calls `handle` in place of
@@ -123,31 +124,38 @@ impl ActorCluster {
         delays: Option<u8>,
         handle: impl Fn(&mut Node<Disk>, Input) -> Effects + Send + Sync + 'static,
     ) -> Result<ActorCluster, ModelError> {
-        let cluster = one_placement(scenario, Variant::new(handle))?;
-        Ok(ActorCluster::over(cluster.packed().into(), cluster, delays))
+        Ok(ActorCluster::new(one_placement(scenario, Variant::new(handle))?).within(delays))
     }
 
-    /// Builds the actors that a check searches, with an optional bound on delays. `whole` is the
-    /// packed (compactly encoded) form of `cluster`. The actors report each of their steps to
-    /// `whole`, so that the check can later test on these steps that pruning messages was safe.
-    pub fn over(whole: Arc<Packed>, cluster: ClusterModel, delays: Option<u8>) -> Self {
-        let steps = Steps::new(cluster.clone(), Some(whole.clone())).into();
-        let bound = delays.map(|delays| DelayBound { whole, delays });
-        ActorCluster { steps, bound, ..ActorCluster::new(cluster) }
+    /// Keeps only the runs with at most `delays` delays, if that is set.
+    #[must_use]
+    pub fn within(self, delays: Option<u8>) -> ActorCluster {
+        let bound = delays.map(|delays| DelayBound { whole: self.packed.clone(), delays });
+        ActorCluster { bound, ..self }
+    }
+
+    /// Builds actors whose background messages may arrive late, many times or never. An invariant
+    /// that holds here holds in `cluster`, but a violation may be impossible there.
+    pub fn repeating(cluster: ClusterModel) -> ActorCluster {
+        let mut actors = ActorCluster::new(cluster.without_pruning());
+        actors.repeating = Some(Arc::new(Repeating::of(actors.packed.clone())));
+        actors.claims.retain(|claim| !matches!(claim, Claim::Reaches(_)));
+        actors
     }
 
     /// Builds the actors for a cluster model. The actors get the same fault limits and state-space
     /// reductions as that model.
     pub fn new(cluster: ClusterModel) -> ActorCluster {
-        let (history, steps) =
-            (Hashed::new(History::of(&cluster)), Arc::new(Steps::new(cluster.clone(), None)));
+        let steps = Steps::new(&cluster);
+        let cluster = cluster.run_by(steps);
         ActorCluster {
             claims: Claim::all_of(&cluster),
             goal: Marks::default(),
             bound: None,
+            history: History::of(&cluster),
+            packed: Arc::new(cluster.packed()),
+            repeating: None,
             cluster,
-            history,
-            steps,
         }
     }
 
@@ -196,61 +204,38 @@ impl ActorCluster {
         self.history.answers.get_or_insert_default();
     }
 
-    /// Returns the actors' state before the scenario's setup runs. The disks hold the writes that
-    /// the scenario lists in `[past]`.
-    fn founded(&self) -> ActorState {
-        let cluster = self.cluster.founded();
-        let actors = cluster.nodes.iter().map(|host| Slot::of(host)).collect();
+    /// Returns the state of the actors that consists of `packed`, after a step from `before`.
+    fn state(&self, mut packed: PackedState, before: Option<&ActorState>) -> ActorState {
+        let earlier = before.and_then(|before| before.background);
         ActorState {
-            actors,
-            history: self.history.clone(),
-            cluster,
+            background: self.repeating.as_ref().map(|sets| sets.split(&mut packed, earlier)),
+            packed,
+            tables: self.packed.clone(),
+            unpacked: OnceLock::new(),
+            history: before.and_then(|before| before.history.clone()),
             reached: Marks::default(),
             delayed: None,
         }
     }
 
-    fn after(&self, before: &ActorState, action: &Action, marks: &mut Marks) -> ActorState {
-        let (mut actors, mut history, mut asked) =
-            (before.actors.clone(), before.history.clone(), None);
-        let mut step = |node: NodeId, event: &Event| {
-            if let Event::Request(request, _) = event {
-                asked = Some(request.clone());
+    /// Adds to `history` what the clients do in one step, and returns the state after that step.
+    fn record(&self, history: &mut Hashed<History>, before: &State, action: &Action) -> State {
+        let mut answers = Vec::new();
+        let after = self.cluster.explain(before, action, &mut |_, effects| {
+            for effect in &effects.0 {
+                if let Effect::Reply { id, answer } = effect {
+                    answers.push((*id, answer.clone()));
+                }
             }
-            let slot = &mut actors[node.0 as usize];
-            let (next, handled) = self.steps.take(node, slot, event)?;
-            *slot = next;
-            Some(handled)
-        };
-        let (mut reached, mut answers) = (Marks::default(), Vec::new());
-        let mut watch = |effect: &Effect| {
-            if let Effect::Reply { id, answer } = effect {
-                answers.push((*id, answer.clone()));
-            }
-        };
-        let mut cluster =
-            self.cluster.step_with(&mut step, &before.cluster, action, &mut reached, &mut watch);
-        if history.is_kept() {
-            let asked = asked.filter(|_| !matches!(action, Action::Repeat { .. }));
-            answers.retain(|(id, _)| is_received(*id, &before.cluster, action, &cluster));
-            answers.dedup_by_key(|(id, _)| *id);
-            if asked.is_some() || !answers.is_empty() {
-                history.record(asked, answers, &reaped(&self.cluster, &cluster));
-            }
-            history.judge(&mut cluster);
+        });
+        let asked = self.cluster.request_of(before, action);
+        let asked = asked.filter(|_| !matches!(action, Action::Repeat { .. }));
+        answers.retain(|(id, _)| is_received(*id, before, action, &after));
+        answers.dedup_by_key(|(id, _)| *id);
+        if asked.is_some() || !answers.is_empty() {
+            history.record(asked, answers, &reaped(&self.cluster, &after));
         }
-        *marks = marks.with(reached);
-        let of_goal = before.reached.with(reached).0 & self.goal.0;
-        let bounded = self.bound.as_ref().zip(before.delayed.as_ref());
-        ActorState {
-            actors,
-            history,
-            delayed: bounded
-                .and_then(|(bound, at)| bound.after(at, action, &cluster))
-                .map(Arc::new),
-            cluster,
-            reached: Marks(reached.0 & self.cluster.wanted().0 | of_goal),
-        }
+        after
     }
 }
 
@@ -277,37 +262,55 @@ fn is_received(id: RequestId, before: &State, action: &Action, after: &State) ->
         && !matches!(action, Action::LoseAnswer { client, .. } if *client == client_of(id.client))
 }
 
-/// Lets our own engine search the actors, to decide properties that Stateright's checker cannot.
+/// The actors with compact actions, which the searches of a check use.
 impl Space for ActorCluster {
     type State = ActorState;
-    type Action = Action;
+    type Action = PackedAction;
 
     fn initial(&self) -> ActorState {
-        let step = |state, action| self.after(&state, action, &mut Marks::default());
-        let mut state = self.cluster.setup().iter().fold(self.founded(), step);
-        // If the scenario's setup already violated a property, record that in the initial state.
-        state.cluster.violated = self.cluster.initial().violated;
-        state.history.judge(&mut state.cluster);
-        let delayed = self.bound.as_ref().map(|bound| bound.initial(&state.cluster).into());
-        ActorState { reached: Marks::default(), delayed, ..state }
+        let mut state = self.state(self.packed.initial(), None);
+        if self.history.is_kept() {
+            let mut history = Hashed::new(self.history.clone());
+            let step = |before, action| self.record(&mut history, &before, action);
+            self.cluster.setup().iter().fold(self.cluster.founded(), step);
+            state.history = Some(history);
+        }
+        state.delayed = self.bound.as_ref().map(|bound| bound.initial(&state.packed).into());
+        state
     }
 
-    fn actions(&self, state: &ActorState) -> Vec<Action> {
-        match (&self.bound, &state.delayed) {
-            (Some(bound), Some(at)) => bound.actions(at),
-            (None, _) if !is_dropped(&self.cluster, &state.cluster) => {
-                self.cluster.actions(&state.cluster)
-            }
-            _ => Vec::new(),
+    fn actions(&self, state: &ActorState) -> Vec<PackedAction> {
+        if let Some(bound) = &self.bound {
+            return state.delayed.as_ref().map_or(Vec::new(), |at| bound.actions(at));
+        }
+        match self.repeating.as_ref().zip(state.background) {
+            Some((sets, background)) => sets.actions(&state.packed, background),
+            None => self.packed.actions(&state.packed),
         }
     }
 
-    fn step(&self, state: &ActorState, action: &Action, marks: &mut Marks) -> ActorState {
-        self.after(state, action, marks)
+    fn step(&self, before: &ActorState, action: &PackedAction, marks: &mut Marks) -> ActorState {
+        let mut reached = Marks::default();
+        let packed = self.packed.step(&before.packed, action, &mut reached);
+        let mut after = self.state(packed, Some(before));
+        if let Some(history) = &mut after.history
+            && self.packed.involves_clients(&before.packed, *action, &after.packed)
+        {
+            self.record(history, before.cluster(), &self.packed.unpack_action(*action));
+        }
+        *marks = marks.with(reached);
+        if self.repeating.is_none() {
+            let of_goal = before.reached.with(reached).0 & self.goal.0;
+            after.reached = Marks(reached.0 & self.cluster.wanted().0 | of_goal);
+        }
+        if let Some((bound, at)) = self.bound.as_ref().zip(before.delayed.as_ref()) {
+            after.delayed = bound.after(at, *action, &after.packed).map(Arc::new);
+        }
+        after
     }
 
     fn violated(&self, state: &ActorState) -> engine::Violated {
-        state.cluster.violated.into()
+        state.violated().into()
     }
 
     fn violated_ahead(
@@ -316,42 +319,42 @@ impl Space for ActorCluster {
         open: &[engine::Property],
         known: &mut Known,
     ) -> engine::Violated {
-        self.cluster.violated_ahead(&state.cluster, open, known)
+        self.packed.violated_ahead(&state.packed, open, known)
     }
 
     fn wanted(&self) -> Marks {
-        self.cluster.wanted()
+        if self.repeating.is_some() { Marks::default() } else { self.cluster.wanted() }
     }
 
     fn is_broken(&self, marks: Marks) -> bool {
         self.cluster.is_broken(marks)
     }
 
-    fn is_fault(&self, action: &Action) -> bool {
-        action.is_fault()
+    fn is_fault(&self, action: &PackedAction) -> bool {
+        self.packed.is_fault(action)
     }
 
-    fn duty(&self, state: &ActorState, action: &Action) -> Option<Duty> {
-        self.cluster.duty(&state.cluster, action)
+    fn duty(&self, state: &ActorState, action: &PackedAction) -> Option<Duty> {
+        self.packed.duty(&state.packed, action)
     }
 
     fn held_back(&self, state: &ActorState) -> Vec<Duty> {
-        self.cluster.held_back(&state.cluster)
+        self.packed.held_back(&state.packed)
     }
 
-    fn kind(&self, action: &Action) -> u8 {
-        self.cluster.kind(action)
+    fn kind(&self, action: &PackedAction) -> u8 {
+        self.packed.kind(action)
     }
 
     fn bytes(&self) -> u64 {
-        self.steps.bytes()
+        self.packed.bytes() + self.repeating.as_ref().map_or(0, |sets| sets.bytes())
     }
 
     fn spent(&self, state: &ActorState) -> Spent {
-        search::spent(state.cluster.spent)
+        self.packed.spent(&state.packed)
     }
 
     fn goal(&self, state: &ActorState) -> Goal {
-        self.cluster.goal(&state.cluster)
+        self.packed.goal(&state.packed)
     }
 }

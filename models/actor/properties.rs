@@ -117,15 +117,15 @@ impl Claim {
     pub(crate) fn is_true(&self, cluster: &ClusterModel, goal: Marks, state: &ActorState) -> bool {
         match self {
             Claim::Holds(Property::Converges) => {
-                let has_to_happen = |action| cluster.duty(&state.cluster, action).is_some();
-                !state.cluster.network.is_empty()
-                    || cluster.actions(&state.cluster).iter().any(has_to_happen)
-                    || cluster.goal(&state.cluster) != Goal::Missed
+                let has_to_happen = |action| cluster.duty(state.cluster(), action).is_some();
+                state.packed.has_messages()
+                    || cluster.actions(state.cluster()).iter().any(has_to_happen)
+                    || cluster.goal(state.cluster()) != Goal::Missed
             }
-            Claim::Holds(property) => !state.cluster.violated.has(*property),
+            Claim::Holds(property) => !state.violated().has(*property),
             Claim::Reaches(mechanism) => state.reached.has(*mechanism as u32),
             Claim::Goal => state.reached.include(goal),
-            Claim::Outcome => state.cluster.violated.has(Property::Linearizable),
+            Claim::Outcome => state.violated().has(Property::Linearizable),
             Claim::User(own) => own.is_true(cluster, state),
         }
     }

@@ -73,7 +73,7 @@ impl<'a> Snapshot<'a> {
     /// them.
     pub fn messages(&self) -> impl Iterator<Item = &'a Envelope> + use<'a> {
         self.reads_messages.store(true, Ordering::Relaxed);
-        self.state.cluster.network.iter().map(|envelope| &**envelope)
+        self.state.cluster().network.iter().map(|envelope| &**envelope)
     }
 
     /// Returns the answers that clients have received so far, each with the client's index. They
@@ -81,13 +81,13 @@ impl<'a> Snapshot<'a> {
     /// run; its answer belongs to an extra, last client. Writes from the scenario's `[past]` have
     /// no answers here.
     pub fn answers(&self) -> impl Iterator<Item = (usize, &'a Answer)> + use<'a> {
-        let answers = self.state.history.answers.iter().flatten();
+        let answers = self.state.history.iter().flat_map(|history| &history.answers).flatten();
         answers.map(|(id, answer)| (client_of(id.client), answer))
     }
 
     /// The nodes that are up.
     pub fn nodes(&self) -> impl Iterator<Item = &'a Node<Disk>> + use<'a> {
-        self.state.cluster.nodes.iter().filter_map(|host| host.up())
+        self.state.cluster().nodes.iter().filter_map(|host| host.up())
     }
 
     /// Returns the scenario's keys. A key may have another name here, such as `cart~5`, if the
@@ -124,7 +124,7 @@ impl<'a> Snapshot<'a> {
         &self,
         place: fn(NodeId, &RecordKey) -> Option<(NodeId, &Key)>,
     ) -> impl Iterator<Item = Stored<'a>> + use<'a> {
-        (0..).map(NodeId).zip(&self.state.cluster.nodes).flat_map(move |(node, host)| {
+        (0..).map(NodeId).zip(&self.state.cluster().nodes).flat_map(move |(node, host)| {
             host.disk().records().filter_map(move |(name, record)| {
                 let (Record::Object(object), (home, key)) = (record, place(node, name)?) else {
                     return None;

@@ -14,6 +14,6 @@ pub use crate::explorer::{Encodes, Explorer, ExplorerError, listen};
 pub use dynamo_actor::message::Msg;
 pub use dynamo_actor::model::ActorCluster;
 pub use dynamo_actor::node::{NodeActor, NodeState};
-pub use dynamo_actor::search::{Order, can_judge, run};
+pub use dynamo_actor::search::{Order, PackedActors, can_judge, run};
 pub use dynamo_actor::snapshot::{Snapshot, Stored};
 pub use dynamo_actor::state::ActorState;

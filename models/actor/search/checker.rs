@@ -2,17 +2,19 @@
 //! counts, and a baseline for the speed of our engine.
 
 use crate::model::ActorCluster;
-use crate::properties::{MAX_PROPERTIES, Numbered, numbered};
-use dynamo_cluster_model::Violated;
+use crate::properties::{Claim, MAX_PROPERTIES, Numbered, numbered};
+use crate::state::ActorState;
+use dynamo_cluster_model::hashed::fingerprint;
 use dynamo_cluster_model::search::{Exploration, Limits, Marks, Progress, Space, Stopped};
 use dynamo_cluster_model::stateright::{Judged, properties, with_dummy};
+use dynamo_cluster_model::{PackedAction, Violated};
 use dynamo_engine::clock::Instant;
 use dynamo_scenario::Property as Question;
 use stateright::{Checker, Expectation, Model, Property};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::panic::resume_unwind;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -22,22 +24,53 @@ pub enum Order {
     DepthFirst,
 }
 
-impl Judged for ActorCluster {
-    fn false_at(&self, state: &Self::State) -> Violated {
-        state.cluster().violated
+/// The actors as a Stateright model with compact actions. Stateright copies an action for each
+/// transition, and a full [`Action`](dynamo_cluster_model::Action) would have to be looked up again.
+pub struct PackedActors(pub ActorCluster);
+
+impl Model for PackedActors {
+    type State = ActorState;
+    type Action = PackedAction;
+
+    fn init_states(&self) -> Vec<ActorState> {
+        self.0.init_states()
+    }
+
+    fn actions(&self, state: &ActorState, actions: &mut Vec<PackedAction>) {
+        actions.append(&mut Space::actions(&self.0, state));
+    }
+
+    fn next_state(&self, state: &ActorState, action: PackedAction) -> Option<ActorState> {
+        self.after(state, action, &mut Marks::default())
+    }
+
+    fn properties(&self) -> Vec<Property<Self>> {
+        numbered(self.0.claims.iter().map(Claim::heading))
+    }
+}
+
+impl Numbered for PackedActors {
+    fn is_true(&self, number: usize, state: &ActorState) -> bool {
+        self.0.is_true(number, state)
+    }
+}
+
+impl Judged for PackedActors {
+    fn false_at(&self, state: &ActorState) -> Violated {
+        state.violated()
     }
 
     fn after(
         &self,
-        state: &Self::State,
-        action: Self::Action,
+        state: &ActorState,
+        action: PackedAction,
         marks: &mut Marks,
-    ) -> Option<Self::State> {
-        Some(Space::step(self, state, &action, marks))
+    ) -> Option<ActorState> {
+        Some(self.0.step(state, &action, marks))
     }
 
     fn has_broken_premise(&self, marks: Marks) -> bool {
-        Space::is_broken(self, marks)
+        self.0.is_broken(marks)
     }
 }
 
@@ -58,6 +91,9 @@ struct Watched<M: Model> {
     properties: Vec<Property<M>>,
     until: Until,
     signals: Arc<Signals>,
+    /// The limit on states, with the hashes of the states so far. Stateright's own count can only
+    /// be polled, so a search that relied on it would stop at a different state each time.
+    counted: Option<(u64, Mutex<HashSet<u64>>)>,
 }
 
 #[derive(Default)]
@@ -67,6 +103,7 @@ struct Signals {
     has_ended: AtomicBool,
     marks: AtomicU32,
     is_broken: AtomicBool,
+    has_too_many_states: AtomicBool,
     /// One bit for each property, set once a counterexample or example of it has been found.
     discovered: AtomicU64,
 }
@@ -93,6 +130,13 @@ impl<M: Judged> Model for Watched<M> {
         if marks != Marks::default() {
             self.signals.marks.fetch_or(marks.0, Relaxed);
             self.signals.is_broken.fetch_or(self.model.has_broken_premise(marks), Relaxed);
+        }
+        if let (Some((limit, seen)), Some(after)) = (&self.counted, &after) {
+            let mut seen = seen.lock().expect("a panic ends the search");
+            if seen.insert(fingerprint(after)) && seen.len() as u64 >= *limit {
+                self.signals.has_too_many_states.store(true, Relaxed);
+                self.signals.has_ended.store(true, Relaxed);
+            }
         }
         after
     }
@@ -169,10 +213,13 @@ pub(super) fn search<M: Judged + Send + Sync + 'static>(
         let interrupted = || (!is_done && !report(progress)).then_some(Stopped::Interrupted);
         let is_endless = signals.is_broken.load(Relaxed) && progress.unique > STATES_WHEN_BROKEN;
         let broken = is_endless.then_some(Stopped::BrokenPremise);
-        limits.met(progress, 0, started.elapsed()).or(broken).or_else(interrupted)
+        let too_many = signals.has_too_many_states.load(Relaxed).then_some(Stopped::States);
+        let other_limit = Limits { states: None, ..limits }.met(progress, 0, started.elapsed());
+        too_many.or(other_limit).or(broken).or_else(interrupted)
     };
-    let checker =
-        Watched { model, properties, until, signals: signals.clone() }.checker().threads(1);
+    let counted = limits.states.map(|limit| (limit, Mutex::default()));
+    let watched = Watched { model, properties, until, signals: signals.clone(), counted };
+    let checker = watched.checker().threads(1);
     let Searched { effort, runs } = match order {
         Order::BreadthFirst => follow(checker.spawn_bfs(), &signals.has_ended, &mut watch),
         Order::DepthFirst => follow(checker.spawn_dfs(), &signals.has_ended, &mut watch),

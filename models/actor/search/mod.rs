@@ -10,5 +10,5 @@ mod checker;
 mod passes;
 mod space;
 
-pub use checker::{Order, can_judge, run};
+pub use checker::{Order, PackedActors, can_judge, run};
 pub use passes::{eventually_on_actors, example_on_actors, on_actors, own_on_actors};

@@ -1,13 +1,13 @@
 //! The searches that `Check` runs on the actors.
 
-use super::checker::{Order, Until, search};
+use super::checker::{Order, PackedActors, Until, search};
 use super::space::ActorSpace;
 use crate::model::ActorCluster;
 use crate::properties::{Claim, UserProperty};
 use dynamo_cluster_model::Action;
 use dynamo_cluster_model::asked_within_bound;
-use dynamo_cluster_model::search::Space as _;
 use dynamo_cluster_model::search::{self, Exploration, Limits, Marks, Progress, fair_run};
+use dynamo_cluster_model::search::{Exhaust as _, Space as _};
 use dynamo_engine::{self as engine, PropertyKind, Search};
 use dynamo_scenario::Property::{self, CanConverge, Converges};
 use stateright::Model as _;
@@ -27,7 +27,11 @@ pub fn on_actors(
     limits: Limits,
     report: Report<'_>,
 ) -> (Exploration<Action>, Option<Vec<Property>>) {
-    let Some(order) = order else { return (by_our_engine(&actors, asked, limits, report), None) };
+    // Stateright's search would only be repeated if it can decide none of the properties.
+    let needs_stateright = asked.iter().any(|it| !it.is_about_continuations());
+    let Some(order) = order.filter(|_| needs_stateright) else {
+        return (by_our_engine(&actors, asked, limits, report), None);
+    };
     actors.claims.retain(|it| it.flag().is_none_or(|flag| asked.contains(&flag)));
     let (mut first, runs) = by_stateright(&actors, order, limits, report);
     first.refuted.extend(actors.claims.iter().zip(runs).filter_map(|(it, run)| it.flag().zip(run)));
@@ -74,7 +78,8 @@ pub fn own_on_actors(
         (ActorSpace { actors: &actors, own, checks_convergence: false }, 0..own.len() as u8);
     let asked = indexes.clone().map(|it| engine::Property::new(it, PropertyKind::Invariant));
     let search = Search::named(&space, asked.collect(), |it| it.number()).limits(limits);
-    let mut found = search.progress(report).breadth_first().map(|it| it.action);
+    let mut found =
+        search.progress(report).breadth_first().map(|it| actors.packed.unpack_action(it.action));
     let runs = indexes.map(|it| found.trace(it).map(Vec::from)).collect();
     found.refuted.clear();
     (found.map_properties(|_| unreachable!("no run is left")), runs)
@@ -107,9 +112,11 @@ pub fn eventually_on_actors(
         let last = Some(run.iter().fold(actors.initial(), step));
         let rest = fair_run(&ActorSpace { actors, own, checks_convergence: true }, &last);
         let rest = rest.map(|moves| moves.into_iter().map(|next| next.action));
-        lasso = rest.map(|rest| run.iter().cloned().chain(rest).collect());
+        lasso = rest.map(|rest| run.iter().copied().chain(rest).collect());
     }
-    ((found, vec![lasso]), stuck.is_some())
+    let unpack = |action| actors.packed.unpack_action(action);
+    let lasso = lasso.map(|run| run.into_iter().map(unpack).collect());
+    ((found.map(unpack), vec![lasso]), stuck.is_some())
 }
 
 /// Searches the actors breadth-first for one run that reaches all mechanisms of `goal`.
@@ -125,10 +132,15 @@ pub fn example_on_actors(
 }
 
 fn by_stateright(actors: &ActorCluster, order: Order, limits: Limits, report: Report<'_>) -> Runs {
-    let mut found =
-        search(actors.clone(), actors.properties(), Until::Decided, order, limits, report);
-    let runs = actors.claims.iter().map(|it| found.runs.remove(it.heading().1)).collect();
-    (found.exploration(&[]), runs)
+    let model = PackedActors(actors.clone());
+    let properties = model.properties();
+    let mut found = search(model, properties, Until::Decided, order, limits, report);
+    let unpack = |action| actors.packed.unpack_action(action);
+    let mut run_of = |claim: &Claim| {
+        Some(found.runs.remove(claim.heading().1)?.into_iter().map(unpack).collect())
+    };
+    let runs = actors.claims.iter().map(&mut run_of).collect();
+    (found.exploration(&[]).map(unpack), runs)
 }
 
 fn by_our_engine(
@@ -137,8 +149,13 @@ fn by_our_engine(
     limits: Limits,
     report: Report<'_>,
 ) -> Exploration<Action> {
+    // Without these three additions, a state of the actors is just its compact form.
+    if !actors.history.is_kept() && actors.bound.is_none() && actors.repeating.is_none() {
+        return actors.packed.unpacked(actors.packed.in_memory(asked, false, limits, report));
+    }
     let checks_convergence = asked.iter().any(|it| it.is_about_convergence());
     let asked = if actors.bound.is_some() { &asked_within_bound(asked) } else { asked };
     let space = ActorSpace { actors, own: &[], checks_convergence };
-    search::of(&space, asked, limits, report).breadth_first().map(|it| it.action)
+    let found = search::of(&space, asked, limits, report).breadth_first();
+    found.map(|it| actors.packed.unpack_action(it.action))
 }

@@ -5,7 +5,7 @@
 use crate::model::ActorCluster;
 use crate::properties::UserProperty;
 use crate::state::ActorState;
-use dynamo_cluster_model::Action;
+use dynamo_cluster_model::PackedAction;
 use dynamo_cluster_model::search::{Duty, Goal, Known, Marks, Space};
 use dynamo_cluster_model::{DelayBound, Delayed};
 use dynamo_engine::{Property, Violated};
@@ -21,7 +21,7 @@ pub(super) struct ActorSpace<'a> {
 
 #[derive(Clone)]
 pub(super) struct Move {
-    pub(super) action: Action,
+    pub(super) action: PackedAction,
     is_beyond: bool,
 }
 
@@ -99,7 +99,7 @@ impl Space for ActorSpace<'_> {
     }
 
     fn is_fault(&self, next: &Move) -> bool {
-        next.is_beyond || next.action.is_fault()
+        next.is_beyond || self.actors.is_fault(&next.action)
     }
 
     fn duty(&self, state: &Self::State, next: &Move) -> Option<Duty> {

@@ -4,7 +4,7 @@
 //! This check of `linearizable` is independent of our own history checker: it shares no code with
 //! `dynamo_properties`.
 
-use dynamo_cluster_model::{ClusterModel, State, client_of, request_id};
+use dynamo_cluster_model::{ClusterModel, State, Violated, client_of, request_id};
 use dynamo_protocol::ids::{ClientId, Key, RequestId, Value};
 use dynamo_protocol::message::{Answer, Operation, Request};
 use dynamo_scenario::{Property, Versioning};
@@ -129,11 +129,11 @@ impl History {
         self.answers.is_some() || self.operations.is_some()
     }
 
-    /// Sets the verdict on `linearizable` in `state` to that of Stateright's tester. This
+    /// Sets the verdict on `linearizable` in `violated` to that of Stateright's tester. This
     /// overwrites the verdict of the cluster model's own history checker.
-    pub(crate) fn judge(&self, state: &mut State) {
+    pub(crate) fn judge(&self, violated: &mut Violated) {
         if self.operations.is_some() {
-            state.violated.judge(Property::Linearizable, self.is_linearizable);
+            violated.judge(Property::Linearizable, self.is_linearizable);
         }
     }
 

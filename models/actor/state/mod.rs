@@ -2,30 +2,33 @@
 //!
 //! | file | job |
 //! |---|---|
-//! | `steps.rs` | the state of one actor, and one step of it in Stateright's `ActorModel` |
+//! | `steps.rs` | one step of one actor in Stateright's `ActorModel` |
 //! | `history.rs` | the clients' calls and answers |
 
 pub(crate) mod history;
 pub(crate) mod steps;
 
-use dynamo_cluster_model::Delayed;
-use dynamo_cluster_model::State;
 use dynamo_cluster_model::hashed::Hashed;
-use dynamo_cluster_model::search::Marks;
+use dynamo_cluster_model::search::{Marks, Space as _};
+use dynamo_cluster_model::{Background, Delayed, Packed, PackedState, State, Violated};
 use history::History;
 use std::fmt;
 use std::hash::{Hash, Hasher};
-use std::sync::Arc;
-use steps::Slot;
+use std::sync::{Arc, OnceLock};
 
 /// A state of an [`ActorCluster`](crate::model::ActorCluster).
 #[derive(Clone)]
 pub struct ActorState {
-    pub(crate) actors: Vec<Hashed<Slot>>,
-    pub(crate) history: Hashed<History>,
-    /// The same state in the form that the cluster model uses, which includes the clients and the
-    /// faults so far. The property checks read this field.
-    pub cluster: State,
+    /// The actors, the messages in flight, the clients and the faults so far, as numbers.
+    pub(crate) packed: PackedState,
+    /// The tables that say what these numbers stand for.
+    pub(crate) tables: Arc<Packed>,
+    /// The same state in full. Most states of a search never need it.
+    pub(crate) unpacked: OnceLock<Box<State>>,
+    /// The clients' calls and answers, if a property reads them.
+    pub(crate) history: Option<Hashed<History>>,
+    /// The background messages so far, if the search lets them repeat.
+    pub(crate) background: Option<Background>,
     /// The protocol mechanisms (such as read repair) that were used. A mechanism from the
     /// scenario's `reaches` is in the set if the last step used it. A mechanism from
     /// `ActorCluster::goal` is in the set if any step of the run used it.
@@ -38,20 +41,28 @@ pub struct ActorState {
 impl ActorState {
     /// Returns this state in the cluster model's representation.
     pub fn cluster(&self) -> &State {
-        &self.cluster
+        let unpack = || State { violated: self.violated(), ..self.tables.unpack(&self.packed) };
+        self.unpacked.get_or_init(|| Box::new(unpack()))
     }
 
-    /// Returns the fields that equality and hashing use. Of each actor it takes only `callers`,
-    /// because `self.cluster` already contains the rest of the actor's state.
+    /// Returns the properties that are false in this state.
+    pub(crate) fn violated(&self) -> Violated {
+        let mut violated = Violated(self.tables.violated(&self.packed).0 as u32);
+        if let Some(history) = &self.history {
+            history.judge(&mut violated);
+        }
+        violated
+    }
+
+    /// Returns the fields that equality and hashing use.
     fn identity(&self) -> impl Hash + PartialEq + '_ {
-        let callers: Vec<_> = self.actors.iter().filter_map(|slot| slot.callers()).collect();
-        (
-            &self.cluster,
-            callers,
-            &self.history,
-            self.reached,
-            self.delayed.as_ref().map(|it| it.fingerprint),
-        )
+        let cluster = match &self.delayed {
+            Some(delayed) => delayed.fingerprint,
+            None => self.tables.fingerprint(&self.packed),
+        };
+        // A message counts differently in the set than in flight, so its hash is rotated.
+        let background = self.background.map_or(0, |set| set.hash.rotate_left(1));
+        (cluster.wrapping_add(background), &self.history, self.reached)
     }
 }
 
@@ -69,6 +80,6 @@ impl PartialEq for ActorState {
 
 impl fmt::Debug for ActorState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.cluster.fmt(f)
+        self.cluster().fmt(f)
     }
 }

@@ -1,92 +1,73 @@
-//! Runs one step of one actor in Stateright's `ActorModel`, and caches the result.
+//! Runs one step of one actor in Stateright's `ActorModel`. The cluster model caches the result, so
+//! each distinct step runs only once.
 //!
-//! A step depends only on the event and on the actor's own part of the state, and a search meets
-//! the same few steps in many states. With the cache, each distinct step runs only once, and is
-//! compared only once with the abstract model of the proofs.
+//! A state of the search holds only the actor's node and timers. The rest of the actor's state, its
+//! storage and its map of callers, is rebuilt from the node before each step. Two assertions after
+//! the step show that the actor keeps both as they are rebuilt.
 
 use crate::message::{Msg, OwnedTimer};
 use crate::node::{LocalEvent, Machine, NodeActor, NodeState};
-use dynamo_cluster_model::hashed::{Hashed, fingerprint};
-use dynamo_cluster_model::search::Space as _;
-use dynamo_cluster_model::{
-    ClusterModel, Disk, Event, Handled, Host, Packed, Process, Table, client_of,
-};
-use dynamo_protocol::door::{Ambient, Effect, Effects, Start, Timer};
+use dynamo_cluster_model::{ClusterModel, Disk, Event, Host, NodeRunner, Process, client_of};
+use dynamo_protocol::config::Config;
+use dynamo_protocol::door::{Ambient, Effect, Effects, Start};
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
 use dynamo_protocol::node::Node;
 use stateright::Model as _;
 use stateright::actor::{
     ActorModel, ActorModelAction, ActorModelState, Envelope, Id, Network, Timers,
 };
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 type ActorsAction = ActorModelAction<Msg, OwnedTimer, LocalEvent>;
-type Stepped = Option<(Hashed<Slot>, Arc<Handled>)>;
 
-/// One actor's part of Stateright's `ActorModelState`.
-#[derive(PartialEq, Hash)]
-pub(crate) struct Slot {
-    /// The actor's in-memory state. `None` while the actor is down after a crash.
-    memory: Option<Arc<NodeState>>,
-    storage: Option<Disk>,
-    timers: BTreeSet<Timer>,
-}
-
-impl Slot {
-    pub(crate) fn of(host: &Host) -> Hashed<Slot> {
-        let memory = host.up().map(|node| Arc::new(NodeState::of(node.clone())));
-        Hashed::new(Slot {
-            memory,
-            storage: Some(host.disk().after_crash()),
-            timers: host.timers.clone(),
-        })
-    }
-
-    pub(crate) fn callers(&self) -> Option<&BTreeMap<RequestId, Id>> {
-        self.memory.as_ref().map(|memory| &memory.callers)
-    }
-}
-
+#[derive(Debug)]
 pub(crate) struct Steps {
-    cluster: ClusterModel,
-    /// The packed model to which each new step is reported. After the search, a check tests on
-    /// these steps that the messages which the model prunes really have no effect. `None` if the
-    /// actors do not belong to a check.
-    met: Option<Arc<Packed>>,
-    actors: ActorModel<NodeActor>,
-    cache: Table<(NodeId, Hashed<Slot>, Event), Stepped>,
-    slots: Table<Hashed<Slot>, Hashed<Slot>>,
+    config: Arc<Config>,
+    actors: Vec<NodeActor>,
+}
+
+impl NodeRunner for Steps {
+    fn after(&self, host: &Host, event: &Event) -> Option<(Host, Effects)> {
+        let node = match (host.up(), event) {
+            (Some(node), _) => node.id(),
+            (None, Event::Start(node, _)) => *node,
+            // These events at a stopped node do not depend on the node's id.
+            (None, Event::Crash | Event::LoseDisk) => NodeId(0),
+            (None, Event::Flush) => return Some((host.clone(), Effects::default())),
+            (None, _) => return None,
+        };
+        let mut state = self.state_with(node, host);
+        let (action, machine) = self.action_for(node, event, &mut state);
+        let mut actors = self.actors.clone();
+        actors[node.0 as usize].machine = machine;
+        let model = ActorModel::new((), ()).actors(actors).init_network(no_messages());
+        let after = model.next_state(&state, action)?;
+        if !after.crashed[node.0 as usize] {
+            self.assert_rebuildable(host, event, &after, node.0 as usize);
+        }
+        Some(self.result(node, &after))
+    }
 }
 
 impl Steps {
-    pub(crate) fn new(cluster: ClusterModel, met: Option<Arc<Packed>>) -> Steps {
+    pub(crate) fn new(cluster: &ClusterModel) -> Steps {
         let nodes = (0..cluster.scenario().cluster.nodes).map(|node| address(NodeId(node.into())));
-        let actors = ActorModel::new((), ())
-            .actors(NodeActor::all(&cluster, &nodes.collect()))
-            .init_network(Network::new_unordered_nonduplicating([]));
-        Steps { cluster, met, actors, cache: Table::default(), slots: Table::default() }
+        Steps {
+            config: cluster.config().clone(),
+            actors: NodeActor::all(cluster, &nodes.collect()),
+        }
     }
 
-    /// Estimates the memory that the caches use, in bytes. It is twice that of the packed model,
-    /// because each node state is stored twice: as an actor's `Slot`, and as a `Host`.
-    pub(crate) fn bytes(&self) -> u64 {
-        self.met.as_ref().map_or(0, |met| 2 * met.bytes())
-    }
-
-    /// Applies `event` to the actor `node`, whose state is `slot`, or takes the result from the
-    /// cache. Returns the actor's next state and its effects, or `None` if the event is impossible.
-    pub(crate) fn take(&self, node: NodeId, slot: &Hashed<Slot>, event: &Event) -> Stepped {
-        let key = (node, slot, event);
-        self.cache.answer(
-            fingerprint(&key),
-            |it| (it.0, &it.1, &it.2) == key,
-            || ((node, slot.clone(), event.clone()), self.run(node, slot, event)),
-        )
-    }
-
-    fn run(&self, node: NodeId, slot: &Slot, event: &Event) -> Stepped {
-        let (id, index, mut state) = (address(node), node.0 as usize, self.state_with(node, slot));
+    /// Translates `event` into Stateright's action, and into the time and the kind of start that
+    /// the actor sees. Prepares `state` for that action.
+    fn action_for(
+        &self,
+        node: NodeId,
+        event: &Event,
+        state: &mut ActorModelState<NodeActor>,
+    ) -> (ActorsAction, Machine) {
+        let id = address(node);
         let local = |random| ActorsAction::SelectRandom { actor: id, key: String::new(), random };
         let mut deliver = |src, msg: Msg| {
             let envelope = Envelope { src, dst: id, msg: msg.clone() };
@@ -110,7 +91,7 @@ impl Steps {
             }
             Event::Crash => ActorsAction::Crash(id),
             Event::LoseDisk => {
-                let disk = &mut state.actor_storages[index];
+                let disk = &mut state.actor_storages[node.0 as usize];
                 *disk = disk.as_ref().map(|disk| disk.replaced());
                 ActorsAction::Crash(id)
             }
@@ -123,47 +104,58 @@ impl Steps {
             Event::Commands(commands) => local(LocalEvent::Commands(commands.clone())),
             Event::Import(..) => unreachable!("only the abstraction imports"),
         };
-        let mut actors = self.actors.clone();
-        actors.actors[index].machine = Machine::Model(ambient, start);
-        Some(self.result(node, &actors.next_state(&state, action)?))
+        (action, Machine::Model(ambient, start))
     }
 
-    /// Builds a Stateright state in which the actor `node` has the state `slot`. Stateright needs
+    /// Builds a Stateright state in which the actor `node` has the state `host`. Stateright needs
     /// an entry for every actor. The step reads only that of `node`, so the others are copies of
     /// it.
-    fn state_with(&self, node: NodeId, slot: &Slot) -> ActorModelState<NodeActor> {
-        let (nodes, mut timers) = (self.actors.actors.len(), Timers::new());
-        slot.timers.iter().for_each(|timer| _ = timers.set((node, *timer)));
-        let blank = || Node::new(self.cluster.config().clone(), node, Disk::default());
-        let memory = slot.memory.clone().unwrap_or_else(|| Arc::new(NodeState::of(blank())));
+    fn state_with(&self, node: NodeId, host: &Host) -> ActorModelState<NodeActor> {
+        let (nodes, mut timers) = (self.actors.len(), Timers::new());
+        host.timers.iter().for_each(|timer| _ = timers.set((node, *timer)));
+        let blank = || Node::new(self.config.clone(), node, Disk::default());
+        let mut memory = NodeState::of(host.up().cloned().unwrap_or_else(blank));
+        memory.callers = memory.node.pending().map(|id| (id, self.client(id))).collect();
         ActorModelState {
-            actor_states: vec![memory; nodes],
-            actor_storages: vec![slot.storage.clone(); nodes],
-            network: self.actors.init_network.clone(),
+            actor_states: vec![Arc::new(memory); nodes],
+            actor_storages: vec![Some(host.disk().after_crash()); nodes],
+            network: no_messages(),
             timers_set: vec![timers; nodes],
             random_choices: vec![Default::default(); nodes],
-            crashed: vec![slot.memory.is_none(); nodes],
+            crashed: vec![host.up().is_none(); nodes],
             history: (),
         }
     }
 
+    /// Asserts what [`Steps::state_with`] relies on, for the actor `index` after `event` at `host`.
+    fn assert_rebuildable(
+        &self,
+        host: &Host,
+        event: &Event,
+        after: &ActorModelState<NodeActor>,
+        index: usize,
+    ) {
+        let NodeState { node, callers, .. } = &*after.actor_states[index];
+        let is_saved = after.actor_storages[index] == Some(node.store().after_crash());
+        assert!(is_saved, "the actor has not saved its durable writes");
+        let had_caller = |id: &RequestId| {
+            host.up().is_some_and(|before| before.is_pending(*id))
+                || matches!(event, Event::Request(request, _) if request.id == *id)
+        };
+        let expected = node.pending().filter(had_caller).map(|id| (id, self.client(id)));
+        assert_eq!(*callers, BTreeMap::from_iter(expected), "the actor has the wrong callers");
+    }
+
     /// Reads the result of a step off Stateright's state. The effects omit any message or answer that
     /// did not enter Stateright's network.
-    fn result(
-        &self,
-        node: NodeId,
-        state: &ActorModelState<NodeActor>,
-    ) -> (Hashed<Slot>, Arc<Handled>) {
+    fn result(&self, node: NodeId, state: &ActorModelState<NodeActor>) -> (Host, Effects) {
         let index = node.0 as usize;
-        let slot = Slot {
-            memory: (!state.crashed[index]).then(|| state.actor_states[index].clone()),
-            storage: state.actor_storages[index].clone(),
-            timers: state.timers_set[index].iter().map(|(_, timer)| *timer).collect(),
-        };
-        let (process, mut effects) = match &slot.memory {
-            Some(memory) => (Process::Up(memory.node.clone()), memory.effects.clone()),
-            None => (Process::Down(slot.storage.clone().unwrap_or_default()), Effects::default()),
-        };
+        let timers = state.timers_set[index].iter().map(|(_, timer)| *timer).collect();
+        if state.crashed[index] {
+            let saved = state.actor_storages[index].clone().unwrap_or_default();
+            return (Host { process: Process::Down(saved), timers }, Effects::default());
+        }
+        let NodeState { node, mut effects, .. } = NodeState::clone(&state.actor_states[index]);
         effects.0.retain(|effect| {
             let (dst, msg) = match effect.clone() {
                 Effect::Send { to, view, message } => (address(to), Msg::Peer(view, message)),
@@ -172,15 +164,17 @@ impl Steps {
             };
             state.network.iter_deliverable().any(|it| (it.dst, it.msg) == (dst, &msg))
         });
-        let handled = self.cluster.interned(Host { process, timers: slot.timers.clone() }, effects);
-        self.met.iter().for_each(|met| met.note_step(index, &handled));
-        (self.slots.intern(Hashed::new(slot)), Arc::new(handled))
+        (Host { process: Process::Up(node), timers }, effects)
     }
 
     /// The actor id of the client that sent `request`. Client ids follow the ids of the nodes.
     fn client(&self, request: RequestId) -> Id {
-        Id::from(self.actors.actors.len() + client_of(request.client))
+        Id::from(self.actors.len() + client_of(request.client))
     }
+}
+
+fn no_messages() -> Network<Msg> {
+    Network::new_unordered_nonduplicating([])
 }
 
 fn address(node: NodeId) -> Id {

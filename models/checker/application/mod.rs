@@ -32,6 +32,7 @@
 //! | `points.rs` | presents that code to the ideal store (`ideal_store/`) |
 //! | `logs.rs` | the requests and answers of one run |
 //! | `endings.rs` | lists each way in which the clients could end on that store |
+//! | `ideal.rs` | runs an application on that store alone, for comparisons with the nodes |
 //! | `scripts.rs` | turns one ending into a scenario and a line of `[outcomes]`, and a run back into replies |
 //! | `reenact.rs` | repeats a run of the ideal store on the shipped nodes |
 //! | `requests.rs` | describes a run by its requests |

@@ -174,7 +174,7 @@ impl<'a> Check<'a> {
     ///
     /// `handle` usually calls `node.handle(input)`, and changes the input, the effects or the disk.
     /// Its result must depend only on its arguments, because the search caches that result. A
-    /// variant turns off symmetry reduction and the smaller, over-approximating model.
+    /// variant turns off the abstraction, symmetry and the pruning of messages.
     pub fn variant(
         self,
         handle: impl Fn(&mut Node<Disk>, Input) -> Effects + Send + Sync + 'static,

@@ -156,7 +156,8 @@ impl Monitor {
             #[cfg(feature = "stateright")]
             Monitor::User { actors, state, .. } => {
                 let mut ignored_mechanisms = Marks::default();
-                *state = actors.step(state, action, &mut ignored_mechanisms);
+                let action = actors.packed.pack_action(action.clone());
+                *state = actors.step(state, &action, &mut ignored_mechanisms);
             }
         }
     }

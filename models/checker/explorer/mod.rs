@@ -55,7 +55,6 @@ pub enum ExplorerError {
 /// A model that [`Explorer`] can show. It must use the same action type as the cluster model.
 pub trait Encodes:
     Model<State: Debug + Hash + Clone + PartialEq + Send + Sync, Action = Action>
-    + Space<State = <Self as Model>::State, Action = Action>
     + Clone
     + Send
     + Sync
@@ -69,14 +68,20 @@ impl Encodes for ActorCluster {}
 
 /// Converts a run to indexes: for each action, its position among the actions that are possible at
 /// that point. Stops at the first action that is not possible.
-pub(crate) fn indexes<M: Space<Action: PartialEq>>(model: &M, actions: &[M::Action]) -> Vec<usize> {
-    let mut state = model.initial();
-    let index = |action| {
-        let index = model.actions(&state).iter().position(|it| it == action)?;
-        state = model.step(&state, action, &mut Marks::default());
+pub(crate) fn indexes<M: Encodes>(model: &M, actions: &[Action]) -> Vec<usize> {
+    let mut state = model.init_states().remove(0);
+    let index = |action: &Action| {
+        let index = actions_of(model, &state).iter().position(|other| other == action)?;
+        state = model.next_state(&state, action.clone())?;
         Some(index)
     };
     actions.iter().map_while(index).collect()
+}
+
+fn actions_of<M: Encodes>(model: &M, state: &M::State) -> Vec<Action> {
+    let mut actions = Vec::new();
+    model.actions(state, &mut actions);
+    actions
 }
 
 /// A path as Stateright writes it: `0/3/1`.

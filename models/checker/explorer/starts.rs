@@ -52,15 +52,15 @@ impl<M: Encodes> Model for Starts<M> {
     type Action = Action;
 
     fn init_states(&self) -> Vec<Self::State> {
-        self.0.iter().map(|start| start.model.initial()).enumerate().collect()
+        self.0.iter().map(|start| start.model.init_states().remove(0)).enumerate().collect()
     }
 
     fn actions(&self, (start, state): &Self::State, actions: &mut Vec<Action>) {
-        actions.extend(Space::actions(&self.0[*start].model, state));
+        self.0[*start].model.actions(state, actions);
     }
 
     fn next_state(&self, (start, state): &Self::State, action: Action) -> Option<Self::State> {
-        Some((*start, self.0[*start].model.step(state, &action, &mut Marks::default())))
+        Some((*start, self.0[*start].model.next_state(state, action)?))
     }
 
     /// Returns nothing: `states.rs` supplies the text of a state.

@@ -73,7 +73,7 @@ impl<'a, M: Encodes> States<'a, M> {
         Some(Position {
             path: vec![index],
             start: start.clone(),
-            state: start.model.initial(),
+            state: start.model.init_states().remove(0),
             trace: Trace::new(&start.run.model, None, &[]),
             monitors: self.explorer.verdicts.iter().map(monitor).collect(),
             bound: WithinBound::start(&start.run.model),
@@ -86,8 +86,8 @@ impl<'a, M: Encodes> States<'a, M> {
     fn next(&self, mut at: Position<M>, index: usize) -> Option<Position<M>> {
         let start = at.start.clone();
         let model = &start.model;
-        let action: Action = Space::actions(model, &at.state).into_iter().nth(index)?;
-        at.state = model.step(&at.state, &action, &mut Marks::default());
+        let action: Action = super::actions_of(model, &at.state).into_iter().nth(index)?;
+        at.state = model.next_state(&at.state, action.clone())?;
         at.path.push(index);
         at.trace.push(action.clone());
         for monitor in at.monitors.iter_mut().flatten() {

@@ -13,16 +13,8 @@ impl Packed {
         self.model.probed.load(Ordering::Relaxed)
     }
 
-    /// Records a node step that ran outside this model, for example in a Stateright actor. this model then
-    /// includes the step's node state and messages when it checks that late responses have no effect,
-    /// which message pruning assumes.
-    pub fn note_step(&self, node: usize, step: &Handled) {
-        self.pack_host(node, &step.host);
-        step.sent.iter().for_each(|it| _ = self.pack_envelope(it));
-    }
-
     /// Returns flags for two violations that any search of this model may have seen: a step that violates
-    /// `refines`, and a refused put that took effect. this model records both itself, so the result also
+    /// `refines`, and a refused put that took effect. The model records both itself, so the result also
     /// covers steps whose flags a search has discarded.
     pub fn violated_premises(&self) -> Marks {
         let has_false_refusal = self.has_false_refusal.load(Ordering::Relaxed);

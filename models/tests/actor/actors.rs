@@ -7,9 +7,9 @@ use crate::{is_thorough, suite_up_to};
 use dynamo_models::check::{Check, CheckError, Encoding, Engine, Outcome, Report, Status};
 use dynamo_models::cluster_model::{ClusterModel, Disk, Envelope, Kind};
 use dynamo_models::scenario::Scenario;
+use dynamo_models::search;
 use dynamo_models::search::Limits;
-use dynamo_models::search::{self, Marks};
-use dynamo_models::stateright::{ActorCluster, Order, json, run};
+use dynamo_models::stateright::{ActorCluster, Order, PackedActors, json, run};
 use dynamo_protocol::door::{Effect, Effects, Input};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{AnyLayout, Message};
@@ -42,7 +42,7 @@ fn the_actors_take_the_steps_of_the_cluster_model() {
                 };
                 kinds.insert(Kind::of(action) as u8);
                 ours = cluster.step(&ours, action);
-                theirs = search::Space::step(&actors, &theirs, action, &mut Marks::default());
+                theirs = actors.next_state(&theirs, action.clone()).unwrap();
             }
         }
     }
@@ -62,7 +62,7 @@ fn stateright_counts_as_many_states_of_the_actors_as_the_cluster_model_has() {
         let ours = search::of(&cluster.packed(), &[], limits, &mut |_| true).breadth_first();
         if ours.stopped.is_none() {
             let theirs = run(
-                ActorCluster::new(cluster),
+                PackedActors(ActorCluster::new(cluster)),
                 &[],
                 Order::BreadthFirst,
                 Limits::default(),

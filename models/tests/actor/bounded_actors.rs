@@ -7,7 +7,7 @@ use dynamo_models::check::{Check, Encoding, Engine, Report, Runs, Status};
 use dynamo_models::cluster_model::{Bound, Bounded, ClusterModel};
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::Limits;
-use dynamo_models::stateright::{ActorCluster, Order, Snapshot, run};
+use dynamo_models::stateright::{ActorCluster, Order, PackedActors, Snapshot, run};
 
 fn join(more: &str) -> Scenario {
     parsed(&format!(
@@ -35,7 +35,7 @@ fn stateright_counts_the_states_of_the_bounded_cluster_model() {
     let mut models = placed.iter().map(|it| ClusterModel::new(it).unwrap());
     let whole = models.find(ClusterModel::moves_a_key).unwrap().packed();
     let count = |actors, limits| {
-        run(actors, &[], Order::BreadthFirst, limits, &mut |_| true).progress.unique
+        run(PackedActors(actors), &[], Order::BreadthFirst, limits, &mut |_| true).progress.unique
     };
     let counts = [0, 1].map(|delays| {
         let space = Bounded::new(&whole, Bound::Delays(delays));

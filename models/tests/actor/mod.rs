@@ -6,3 +6,4 @@ mod encodings;
 mod explorer;
 mod stateright_actor_defects;
 mod stateright_defects;
+mod traps;

@@ -12,3 +12,4 @@ mod proved;
 mod schedule;
 mod shortening;
 mod suite;
+mod variations;

@@ -305,3 +305,31 @@ fn a_diagram_escapes_values_and_keeps_the_name_of_a_condition() {
     demand_text(&mermaid, "v1 fails is false");
     demand_text(&dynamo_models::trace::svg::diagram(&trace), "v1 fails is false");
 }
+
+/// A put fails, a get finds nothing, and a later get finds the put.
+fn sees_a_late_put(store: &mut dyn Store) -> bool {
+    let has_failed = store.put("k", "v").is_err();
+    let (first, second) = (store.get("k"), store.get("k"));
+    has_failed && first == Ok(Vec::new()) && second == Ok(vec!["v".into()])
+}
+
+#[test]
+fn a_condition_that_a_late_put_violates_holds_with_no_kind_of_quorum() {
+    for quorum in ["strict", "sloppy"] {
+        let cluster =
+            format!("cluster = {{ nodes = 2, n = 2, r = 2, w = 2, quorum = '{quorum}' }}");
+        let application = Application::on(&format!("{cluster}\nfaults = {{ lost-answers = 1 }}"));
+        let application = application.unwrap().client(sees_a_late_put);
+        let report = application.always("in time", |seen| seen != [true]).run().unwrap();
+        assert_ne!(status(&report, "in time"), Status::Holds, "{quorum}");
+    }
+}
+
+#[test]
+fn a_node_that_is_not_a_member_refuses_a_put_without_any_fault() {
+    let cluster = "cluster = { nodes = 3, n = 2, r = 1, w = 2, quorum = 'strict' }";
+    let application = Application::on(&format!("{cluster}\nmembership = {{ founders = 2 }}"));
+    let application = application.unwrap().client(|store| store.put("k", "v"));
+    let report = application.always("stored", |put| put != [Err(Failed::NotApplied)]).run();
+    assert_eq!(status(&report.unwrap(), "stored"), Status::Refuted);
+}

@@ -11,6 +11,7 @@ mod messages;
 mod outcomes;
 mod packed;
 mod random;
+mod repeating;
 mod stories;
 mod symmetry;
 mod verdicts;

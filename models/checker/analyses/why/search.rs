@@ -78,7 +78,10 @@ impl<'a> Search<'a> {
         let scenario = self.report.model.scenario();
         let idle = Arc::new(IdleChoices::new(&self.report.model, &wrong_choices(scenario)));
         let watcher = idle.clone();
-        let variant = Variant::new(move |node, input| watcher.handle(node, &input));
+        let mut variant = Variant::new(move |node, input| watcher.handle(node, &input));
+        if self.report.model.variant().is_shipped() {
+            variant = variant.only_watching();
+        }
         // Use one thread, so that a search that stops at its limit always sees the same steps.
         // Otherwise the set of skipped choices could differ from run to run.
         let limits = Limits { threads: NonZero::new(1), ..self.limits(states) };

@@ -15,6 +15,7 @@ pub fn method_line(report: &Report) -> String {
         (Some(Method::Exhaustive), "every run"),
         (Some(Method::Bounded), "every run within the delays"),
         (Some(Method::Abstraction), "an abstraction of the runs"),
+        (Some(Method::Repeating), "every run, also with background messages that repeat"),
         (None, "some runs"),
     ] {
         let own = Vec::from_iter(without_run.iter().filter(|finding| finding.method == method));

@@ -22,6 +22,8 @@ pub(crate) enum Search {
     Coarse(RealPuts),
     /// The usual abstraction, which replaces background repair by merges of replicas at any time.
     Abstraction,
+    /// All runs of the actors, and those in which a background message arrives many times.
+    Repeating,
     /// The real runs that use the same contact nodes and faults as a [`Candidate`] (an
     /// abstraction's counterexample, which may be impossible). The parameters are its property and
     /// its faults.
@@ -152,6 +154,7 @@ impl Search {
             Search::Full => "full",
             Search::Coarse(_) => "coarse",
             Search::Abstraction => "abstraction",
+            Search::Repeating => "repeating",
             Search::Candidate(..) => "candidate",
             Search::CandidateWalks(..) => "candidate-walks",
             Search::Delays(_) => "delays",

@@ -8,9 +8,10 @@ use super::budgets::{
     FIRST_STATES, GROWTH, QUICK_EFFORT, UNLIMITED, abstract_states_within, cost, estimate,
 };
 use super::goal::Goal;
-use super::query::{Query, Task};
+use super::query::{Aim, Query, Task};
 use super::record::{Plan, Search};
 use crate::cluster_model::Class::Availability;
+use crate::cluster_model::Repeating;
 use crate::scenario::MAX_BUDGET;
 
 /// A cluster counts as large if it has at least this many nodes. Searching a layout change is slow
@@ -168,6 +169,27 @@ impl RowInput<'_> {
             return Some(coarse);
         }
         if is_pending(Search::Abstraction) { Some(Search::Abstraction) } else { None }
+    }
+
+    /// Whether the search with repeating background messages can decide `goal`, and is worth a try.
+    /// It is so for the checks that get no abstraction, if anti-entropy is on.
+    pub(super) fn may_repeat(&self, goal: Goal) -> bool {
+        let RowInput { query, task, .. } = *self;
+        let property = match goal {
+            Goal::Violation(property) | Goal::Lemma(property) => Some(property),
+            Goal::Outcome(_) | Goal::User { is_liveness: false, .. } => None,
+            Goal::User { .. } | Goal::Example(_) => return false,
+        };
+        let lacks_abstraction = query.actors.is_some()
+            || task.group.is_of_user()
+            || task.model.variant().changes_the_protocol();
+        cfg!(feature = "stateright")
+            && lacks_abstraction
+            && query.takes_shortcuts
+            && query.past.is_none()
+            && query.aim != Aim::EveryWay
+            && query.scenario.cluster.anti_entropy
+            && Repeating::applies(&task.model, property)
     }
 
     /// Whether the layout can change, so that the nodes gossip.

@@ -10,7 +10,6 @@
 
 use super::budgets::{
     BOUND_SHARE, FIRST_BUDGET, GROWTH, LARGE_BOUND_SHARE, QUICK_BUDGET, SAMPLE_SHARE, UNLIMITED,
-    bounded_states,
 };
 use super::goal::Goal;
 use super::record::Search::{self, Delays, Heartbeats};
@@ -32,6 +31,11 @@ const LEAST_STEPS: u64 = 500;
 /// a time) gets in the first, short round of a check. That abstraction finds most of its
 /// counterexamples within this many states.
 const COARSE_STATES: u64 = 4_000;
+/// The search `small-change` precedes the others in a cluster of at least this many nodes.
+const SMALL_CHANGE_NODES: u8 = 4;
+/// The budget of states for the first search of the full model on the actors. README's scenario
+/// without a fault fits into it.
+const FIRST_ACTOR_STATES: u64 = 64_000;
 /// The search `small-change` needs up to this many states on six nodes.
 const SMALL_CHANGE_STATES: u64 = 500_000;
 /// The most states for an exhaustive search that tries to confirm an abstraction's counterexample
@@ -119,13 +123,14 @@ pub(super) fn first_walks(input: &RowInput<'_>) -> Option<Plan> {
 /// Searches a small part of the runs of a layout change in a large cluster: those with one delay
 /// (such as a late message), fixed contact nodes and no faults.
 ///
-/// Without this row, a check of a layout change on five nodes could have no result after a minute.
+/// Without this row, a check of a layout change on four nodes could have no result for a long time.
 pub(super) fn small_change(input: &RowInput<'_>) -> Option<Plan> {
     let RowInput { task, goal, .. } = *input;
     // The placements of the keys are ordered so that a key moves in the first one, if it moves in
     // any.
-    let is_large_change =
-        input.is_large() && input.is_first_placement() && task.model.moves_a_key();
+    let is_large_change = input.query.scenario.cluster.nodes >= SMALL_CHANGE_NODES
+        && input.is_first_placement()
+        && task.model.moves_a_key();
     // The search supports only goals that the cluster model itself evaluates, except availability.
     let is_supported_goal = goal.has_flag() && goal.class() != Availability;
     if !is_large_change || !is_supported_goal {
@@ -233,6 +238,33 @@ pub(super) fn abstraction(input: &RowInput<'_>) -> Option<Plan> {
         return None;
     }
     input.plan(Search::Abstraction, input.budget)
+}
+
+/// Tries the full model of the actors with a small budget of states, if the search with repeating
+/// background messages would come next.
+///
+/// Without this row, a short counterexample would wait for that search, and a small scenario would
+/// not get its exact number of states.
+pub(super) fn first_on_actors(input: &RowInput<'_>) -> Option<Plan> {
+    if !input.task.goals.iter().any(|goal| input.may_repeat(*goal)) {
+        return None;
+    }
+    input.plan(Search::Full, FIRST_ACTOR_STATES.min(input.half_the_limit() / GROWTH))
+}
+
+/// Searches the actors with background messages that repeat. Anti-entropy makes nearly all states
+/// of the full model, and this search has a tenth of them or fewer.
+///
+/// Without this row, a variant, a property written in Rust or a check on the actors would rarely
+/// get a verdict once a fault is allowed, because no abstraction applies to them.
+pub(super) fn repeating(input: &RowInput<'_>) -> Option<Plan> {
+    if !input.may_repeat(input.goal) || !input.task.has_reached_all() {
+        return None;
+    }
+    // With another engine, only the unlimited search of the full model follows.
+    let is_only_try = input.mode == Mode::OtherEngine;
+    let budget = if is_only_try { QUICK_BUDGET } else { input.budget.saturating_mul(GROWTH) };
+    input.plan(Search::Repeating, budget)
 }
 
 /// Searches the runs with the next higher bound on delays (such as late messages), if that search

@@ -52,6 +52,8 @@ const TABLE: &[Row] = &[
     ("coarse",           Open,    &[Opening, Rounds, Last], &[Usual],                           rows::coarse),
     ("last-put",         Open,    &[Opening],               &[Usual],                           rows::last_put),
     ("abstraction",      Open,    &[Rounds, Last],          &[Usual, Suite, Saved],             rows::abstraction),
+    ("first-on-actors",  Open,    &[Rounds],                &[OtherEngine],                     rows::first_on_actors),
+    ("repeating",        Open,    &[Rounds],                &[Usual, OtherEngine],              rows::repeating),
     ("delays",           Open,    &[Rounds],                &[Usual, Suite, Saved],             rows::delays),
     ("within-bound",     Open,    &[Rounds, Last],          &[Bounded],                         rows::within_bound),
     ("heartbeats",       Open,    &[Rounds],                &[Usual, Suite, Saved, Bounded],    rows::heartbeats),

@@ -30,6 +30,9 @@ pub enum Method {
     /// A search of an over-approximation, which allows all runs of the model and more. It can only
     /// give `holds`.
     Abstraction,
+    /// A search of all runs, and of those in which a message of anti-entropy, repair or handoff
+    /// arrives late, many times or never. It can only give `holds`.
+    Repeating,
     /// A search of a subset of the model's runs. It can only give `refuted`, and a shorter
     /// counterexample may exist.
     Narrowed,
@@ -43,7 +46,7 @@ impl Method {
     pub const fn name(self) -> &'static str {
         match self {
             Method::Exhaustive => "exhaustive",
-            Method::Abstraction => "abstraction",
+            Method::Abstraction | Method::Repeating => "abstraction",
             Method::Narrowed => "narrowed",
             Method::Bounded => "bounded",
         }
@@ -168,8 +171,9 @@ impl Query<'_> {
         let methods: Option<Vec<_>> =
             self.tasks_for(goal).map(|it| self.holds_in(it, goal)).collect();
         let weakness = |method: &Method| match method {
-            Method::Bounded => 2,
-            Method::Abstraction => 1,
+            Method::Bounded => 3,
+            Method::Abstraction => 2,
+            Method::Repeating => 1,
             Method::Exhaustive | Method::Narrowed => 0,
         };
         methods?.into_iter().max_by_key(weakness)
@@ -203,6 +207,7 @@ impl Query<'_> {
         let method_of = |record: &Record| match record.plan.search {
             Search::Full => Some(Method::Exhaustive),
             Search::Coarse(_) => Some(Method::Abstraction),
+            Search::Repeating => Some(Method::Repeating),
             Search::Abstraction if !self.is_in_doubt(task, goal) => Some(Method::Abstraction),
             // A bounded search is enough only if the scenario itself sets this bound on delays.
             Search::Delays(delays) if self.scenario.search.delays == Some(delays) => {

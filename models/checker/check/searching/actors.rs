@@ -2,19 +2,22 @@
 //! users write in Rust always need the actors. So this file also adds the tasks for these
 //! properties, and decides which searches use the actors.
 
-use super::caches::Extras;
+use super::caches::{Extras, Space};
 use super::searches::Searcher;
 use crate::check::Engine;
 use crate::check::planning::goal::Goal;
 use crate::check::planning::placed_models::PlacedModels;
 use crate::check::planning::query::{GoalGroup, Query, Task};
-use crate::check::planning::record::{Run, Search};
+use crate::check::planning::record::{End, Run, Search};
 use crate::cluster_model::without_owed_read;
 use crate::cluster_model::{Action, ClusterModel, ModelError};
-use crate::search::Progress;
+use crate::search::{Marks, Progress, Stopped};
 use dynamo_actor::model::ActorCluster;
 use dynamo_actor::properties::UserProperty;
 use dynamo_actor::search::{Order, eventually_on_actors, on_actors, own_on_actors};
+
+const MAY_FAIL_IF_REPEATED: &str = "a property may fail if a message of anti-entropy, repair or \
+    handoff arrives late or twice; try duplicates = 1";
 
 impl Query<'_> {
     /// Adds tasks for the properties that the user has written in Rust, in each placement of the
@@ -84,9 +87,7 @@ impl Searcher<'_> {
     /// again without pruning if a user's property turns out to read the messages in flight, or if a
     /// pruned answer would have had an effect.
     pub(crate) fn actors(&mut self, extras: Extras) {
-        // The user's properties that this search checks. The list is empty for built-in goals.
-        let is_asked = |property: &&UserProperty| self.record.asked.contains(&goal_of(property));
-        let properties = Vec::from_iter(self.query.user_goals.0.iter().filter(is_asked).cloned());
+        let properties = self.user_properties();
         let unpruned = extras.unpruned || properties.iter().any(UserProperty::reads_messages);
         let space =
             self.caches.space(self.task, self.query.past.as_deref(), Extras { unpruned, ..extras });
@@ -94,9 +95,9 @@ impl Searcher<'_> {
         let delay_bound = self.record.plan.search.delays();
         let searched_model =
             if extras.heartbeats { model.clone().with_heartbeats() } else { model.clone() };
-        let actors = ActorCluster::over(space.packed.clone(), searched_model, delay_bound);
-        // `None` selects our engine, which a search with missed heartbeats always uses. Stateright
-        // tests its limits at intervals of time, so it would stop at a different state each time.
+        let actors = ActorCluster::new(searched_model).within(delay_bound);
+        let searched = Space { model: model.clone(), packed: actors.packed.clone() };
+        // `None` selects our engine, which a search with missed heartbeats always uses.
         let stateright_order =
             if extras.heartbeats { None } else { self.query.actors.and_then(Engine::order) };
         // A property reveals that it reads the messages in flight only when it first does so. The
@@ -129,9 +130,52 @@ impl Searcher<'_> {
             let runs_by_goal = properties.iter().map(goal_of).zip(runs);
             self.conclude_user_goals(model, runs_by_goal, covers_all_runs);
         }
-        if self.has_pruned_wrongly(&space) {
+        if self.has_pruned_wrongly(&searched) {
             self.actors(Extras { unpruned: true, ..extras });
         }
+    }
+
+    /// Searches the actors with background messages that repeat. That can show that a goal has no
+    /// run. A run that the search finds may be impossible, so it is not recorded.
+    pub(crate) fn repeating(&mut self) {
+        let actors = ActorCluster::repeating(self.task.model.clone());
+        let sets = actors.repeating.clone().expect("the actors have just been built with them");
+        let (properties, limits) = (self.user_properties(), self.limits());
+        let order = self.query.actors.and_then(Engine::order);
+        // A property that reads the messages would miss those in the set.
+        let gives_up =
+            || sets.has_overflowed() || properties.iter().any(UserProperty::reads_messages);
+        let (found, has_run): (_, Vec<bool>) = if properties.is_empty() {
+            let flags = self.flags();
+            let keep_going = &mut |now: &Progress| !gives_up() && (self.progress)(now);
+            let (found, _) = on_actors(actors, &flags, order, limits, keep_going);
+            let has_run = flags.iter().map(|flag| found.trace(*flag).is_some()).collect();
+            (found, has_run)
+        } else {
+            let keep_going = &mut |now: &Progress| !gives_up() && (self.progress)(now);
+            let (found, runs) = own_on_actors(actors, &properties, order, limits, keep_going);
+            (found, runs.iter().map(Option::is_some).collect())
+        };
+        self.count(&found);
+        // The steps may be impossible, so neither their mechanisms nor their violations count.
+        self.record.counts.marks = Marks::default();
+        if gives_up() || found.stopped == Some(Stopped::BrokenPremise) {
+            self.record.end = End::Refused;
+            return;
+        }
+        for (&goal, has_run) in self.record.asked.iter().zip(has_run) {
+            if has_run {
+                self.record.doubt = Some(MAY_FAIL_IF_REPEATED.into());
+            } else if !found.hit_limit() {
+                self.record.cleared.push(goal);
+            }
+        }
+    }
+
+    /// Returns the user's properties that this search checks. The list is empty for built-in goals.
+    fn user_properties(&self) -> Vec<UserProperty> {
+        let is_asked = |property: &&UserProperty| self.record.asked.contains(&goal_of(property));
+        self.query.user_goals.0.iter().filter(is_asked).cloned().collect()
     }
 
     /// Records the run that was found for each of the user's goals. If `covers_all_runs`, the

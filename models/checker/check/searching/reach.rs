@@ -119,7 +119,7 @@ impl Searcher<'_> {
             // as a counterexample to the placeholder property, as the other two arms do.
             #[cfg(feature = "stateright")]
             (delays, Some(_)) => {
-                let actors = dynamo_actor::model::ActorCluster::over(packed, model.clone(), delays);
+                let actors = dynamo_actor::model::ActorCluster::new(model.clone()).within(delays);
                 let (example, mut done) =
                     dynamo_actor::search::example_on_actors(actors, wanted, limits, self.progress);
                 if let Some(run) = example {

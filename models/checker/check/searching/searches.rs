@@ -72,6 +72,8 @@ impl<'a> Searcher<'a> {
             }
             (None, Search::Coarse(_) | Search::Abstraction) => self.abstraction(),
             (None, Search::SmallChange) => self.small_change(),
+            #[cfg(feature = "stateright")]
+            (None, Search::Repeating) => self.repeating(),
             // All remaining searches visit real runs, either on Stateright actors or on our model.
             #[cfg(feature = "stateright")]
             (None, _) if self.query.runs_actors(self.task, search) => self.actors(extras),

@@ -44,11 +44,9 @@ use dynamo_scenario::{Property, Scenario};
 /// Whether the coarse form of the abstraction can check `property` in a scenario that changes the
 /// layout (one with `[membership]`).
 pub(super) fn can_judge(scenario: &Scenario, property: Property) -> bool {
-    // The coarse form ignores the order of gossip. So it cannot model a request that waits for an
-    // operator's command, or a lasting fault: both depend on that order.
+    // The coarse form ignores the order of gossip, on which the end of a lasting fault depends.
     Class::of(property) == Class::Safety
         && property != Property::NoFalseFailure
-        && scenario.waits.is_empty()
         && !scenario.faults.lasting
 }
 

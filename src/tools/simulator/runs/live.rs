@@ -91,7 +91,7 @@ impl Live {
         setup.check()?;
         setup.load.clients = 0;
         let far = vec![false; setup.nodes as usize];
-        let mut world = World::new(&Prepared::new(&setup.into())?, seed);
+        let mut world = World::new(&Prepared::new(&setup)?, seed);
         (world.has_ended, world.clients.finished) = (true, Some(Vec::new()));
         Ok(Live { world, paused: BTreeMap::new(), far, equal: (0, true) })
     }

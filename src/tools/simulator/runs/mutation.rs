@@ -33,7 +33,7 @@ pub fn run_mutated(
     target: MutationTarget,
     mutate: &mut dyn FnMut(&mut Vec<u8>),
 ) -> anyhow::Result<Outcome> {
-    let mut world = World::new(&Prepared::new(&setup.clone().into())?, seed);
+    let mut world = World::new(&Prepared::new(setup)?, seed);
     let end = world.now.after_ms(setup.load.duration_ms as f64);
     while let Some((now, mut happening)) = world.queue.pop_until(end) {
         if let Happening::Datagram { from, datagram, .. } = &mut happening

@@ -62,7 +62,7 @@ impl Scripted {
             library: None,
             folder: Default::default(),
         };
-        let world = World::new(&Prepared::new(&setup.into())?.with_config(config), seed);
+        let world = World::new(&Prepared::new(&setup)?.with_config(config), seed);
         Ok(Scripted { world, clients: (0..clients).map(|_| Client::default()).collect() })
     }
 

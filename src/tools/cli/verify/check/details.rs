@@ -60,6 +60,7 @@ fn methods(args: &CheckArgs, checked @ (_, report): &Checked, elapsed: Duration)
 fn place(method: Method) -> &'static str {
     match method {
         Method::Abstraction => "in the abstraction",
+        Method::Repeating => "with background messages that repeat",
         Method::Narrowed => "in a part of the model",
         Method::Bounded => "within the bound on delays",
         _ => "in the whole model",

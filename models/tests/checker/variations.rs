@@ -1,0 +1,77 @@
+//! Tests that a run with other owners, with clocks that disagree or with a late put is the verdict,
+//! and that a cause names only faults that it needs.
+
+use crate::{all_up_to, sampled, scenario};
+use dynamo_models::check::{Check, Outcome, Report, Status, Variation};
+use dynamo_models::scenario::{Property, Scenario, select_properties};
+
+fn checked(scenario: &Scenario) -> Report {
+    Check::new(scenario).run().unwrap()
+}
+
+/// Returns the only conclusion on `scenario`: its status, its variation and its words.
+fn concluded(scenario: &Scenario) -> (Status, Option<Variation>, String) {
+    let conclusion = checked(scenario).conclusions().remove(0);
+    let words = format!("{} {}", conclusion.scope, conclusion.cause().unwrap_or_default());
+    (conclusion.status, conclusion.variation, words)
+}
+
+#[test]
+fn a_run_with_clocks_that_disagree_is_the_verdict_unless_the_file_excludes_it() {
+    let cluster = "nodes = 2, n = 2, r = 2, w = 2, versioning = 'lww', anti-entropy = 'off'";
+    let asking = |faults: &str| {
+        let rest = format!("faults = {{ {faults} }}\nexpect = {{ regular = '?' }}");
+        concluded(&scenario(cluster, "put k@0, put k@1, get k@0", &rest))
+    };
+    let (status, variation, words) = asking("");
+    assert_eq!((status, variation), (Status::Refuted, Some(Variation::SkewedClocks)));
+    assert!(words.contains("skewed-clocks = \"off\""), "{words}");
+    let (status, _, words) = asking("skewed-clocks = 'off'");
+    assert_eq!(status, Status::Holds);
+    assert!(words.contains("with equal clocks"), "{words}");
+}
+
+#[test]
+fn a_put_is_late_only_if_the_faults_of_the_file_can_leave_it_in_doubt() {
+    let cluster = "nodes = 2, n = 2, r = 2, w = 2, quorum = 'strict', anti-entropy = 'off'";
+    let asking = |faults: &str| {
+        let line = "'c0.2 = nothing, c0.3 = v1' = '?'";
+        let rest = format!("faults = {{ {faults} }}\n[outcomes]\n{line}");
+        concluded(&scenario(cluster, "put k@0, get k@0, get k@0", &rest))
+    };
+    assert_eq!(asking("").0, Status::Unreachable);
+    assert_eq!(asking("duplicates = 1").0, Status::Unreachable);
+    assert_eq!(asking("lost-answers = 1").0, Status::Reached);
+}
+
+#[test]
+fn a_named_property_is_expected_to_hold_and_without_names_no_write_may_be_lost() {
+    let cluster = "nodes = 2, n = 2, r = 1, w = 1, anti-entropy = 'off'";
+    let mut stale = scenario(cluster, "put k@0, get k@1", "");
+    assert_eq!(checked(&stale).outcome(), Outcome::AsExpected);
+    select_properties(&mut stale, &[Property::Regular]);
+    assert_eq!(checked(&stale).outcome(), Outcome::Different);
+    let lossy = scenario(cluster, "put k@0", "faults = { wipes = 1 }");
+    assert_eq!(checked(&lossy).outcome(), Outcome::Different);
+}
+
+#[test]
+fn a_cause_names_no_fault_that_the_violation_can_do_without() {
+    let cluster = "nodes = 4, n = 3, r = 2, w = 2, quorum = 'strict'";
+    let rest = "faults = { lost-answers = 1 }\nexpect = { monotonic-reads = 'refuted' }";
+    let (_, _, words) = concluded(&scenario(cluster, "put a, put b; get b, get a, get a", rest));
+    assert!(words.contains("No fault is needed"), "{words}");
+}
+
+/// `dynamo check` skips the variations of its built-in scenarios, because they change no verdict.
+#[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
+fn each_built_in_scenario_excludes_the_variations_that_would_change_a_verdict() {
+    let mut changed = Vec::new();
+    for (name, scenario) in sampled(all_up_to(5_000), 4) {
+        for conclusion in checked(&scenario).conclusions() {
+            changed.extend(conclusion.variation.map(|variation| format!("{name}: {variation:?}")));
+        }
+    }
+    assert!(changed.is_empty(), "{changed:#?}");
+}
