@@ -23,7 +23,8 @@
 //! | to | use |
 //! |---|---|
 //! | describe a cluster, its clients and faults | [`Scenario`] |
-//! | check it, also with a property or a variant of your own | [`Check`], [`Snapshot`], [`model::Disk`] |
+//! | check it, also with a property of your own | [`Check`], [`Snapshot`] |
+//! | check, simulate and run a protocol idea of your own | [`variant`] |
 //! | read the result | [`Report`], [`Finding`], [`Status`], [`trace`] |
 //! | check your own application, and run it unchanged on real nodes | [`Application`], [`client::Store`] |
 //! | check, explore or spawn it with Stateright | [`actor`] |
@@ -47,6 +48,33 @@ pub use {
     dynamo_models::stateright::{self as actor, Snapshot},
     dynamo_simulator::Simulation,
 };
+
+#[doc(hidden)]
+pub use serde;
+
+/// Everything that a variant of the protocol needs. `docs/variants.md` is the manual.
+pub mod variant {
+    pub use crate::data;
+    pub use dynamo_protocol::door::{Effect, Input};
+    pub use dynamo_protocol::ids::{Key, NodeId, RequestId, Value};
+    pub use dynamo_protocol::merkle::Hash;
+    pub use dynamo_protocol::message::{
+        Answer, AnyLayout, Message, Operation, Request, SameLayout,
+    };
+    pub use dynamo_protocol::variant::{Out, Peer, Protocol, Role, Variant};
+    pub use dynamo_protocol::versions::Object;
+}
+
+/// Derives what the messages, the state and the timers of a [`variant::Variant`] need, for each
+/// type in the braces.
+#[macro_export]
+macro_rules! data {
+    ($($type:item)*) => {$(
+        #[derive(Clone, Debug, PartialEq, Hash, $crate::serde::Serialize, $crate::serde::Deserialize)]
+        #[serde(crate = "dynamo::serde")]
+        $type
+    )*};
+}
 
 /// The parts of the checker's model that a variant of the protocol sees.
 #[cfg(feature = "verify")]

@@ -236,6 +236,7 @@ const AT_ONCE: Duration = Duration::from_nanos(1);
 fn duration(delay: Delay) -> Duration {
     Duration::from_millis(match delay {
         Delay::Settle => 10,
+        Delay::Ms(length) => length.max(1).into(),
         Delay::Request | Delay::Straggler => 500,
         Delay::Handoff | Delay::Retry | Delay::Exchange | Delay::Gossip => 2_000,
         Delay::Reap => 60_000,

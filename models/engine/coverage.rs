@@ -4,7 +4,7 @@
 use serde::{Deserialize, Serialize};
 
 /// An upper bound on the number of kinds of action in a space.
-pub const KINDS: usize = 32;
+pub const KINDS: usize = 36;
 
 /// The step counts for one kind of action.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -16,8 +16,29 @@ pub struct Taken {
 }
 
 /// Step counts for each kind of action. [`crate::Space::kind`] assigns the kinds.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(into = "Vec<Taken>", try_from = "Vec<Taken>")]
 pub struct Coverage([Taken; KINDS]);
+
+impl Default for Coverage {
+    fn default() -> Coverage {
+        Coverage([Taken::default(); KINDS])
+    }
+}
+
+impl From<Coverage> for Vec<Taken> {
+    fn from(coverage: Coverage) -> Vec<Taken> {
+        coverage.0.into()
+    }
+}
+
+impl TryFrom<Vec<Taken>> for Coverage {
+    type Error = std::array::TryFromSliceError;
+
+    fn try_from(counts: Vec<Taken>) -> Result<Coverage, Self::Error> {
+        counts[..].try_into().map(Coverage)
+    }
+}
 
 impl Coverage {
     #[inline]

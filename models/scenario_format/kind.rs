@@ -73,6 +73,8 @@ named! {
         Suspect = "suspect",
         /// Tombstones or a hint expire.
         Expire = "expire",
+        /// A timer of a user's variant fires.
+        Custom = "variant-timer",
     }
 }
 
@@ -89,6 +91,9 @@ impl<T: Deref<Target: HasKind>> HasKind for T {
 }
 
 impl Kind {
+    /// The kinds of action of the shipped protocol.
+    pub const SHIPPED: &[Kind] = Kind::ALL.split_at(Kind::Custom as usize).0;
+
     /// The kind of an action of the cluster model.
     pub fn of(action: &impl HasKind) -> Kind {
         action.kind()
@@ -175,6 +180,8 @@ impl Kind {
             Kind::Suspect => cluster.nodes > 1 && may(Fault::Suspicion),
             Kind::Expire => scenario.expiry.is_on(),
             Kind::Repeat => may(Fault::RepeatedPut),
+            // A scenario does not say whether a variant runs.
+            Kind::Custom => false,
         }
     }
 }

@@ -7,6 +7,7 @@ use crate::policy::Policy;
 use crate::ring::{Layout, Ring};
 use crate::settings::Settings;
 pub use crate::settings::{DurabilityMode, Quorum, ReadRepair};
+use crate::variant::Protocol;
 use crate::versions::Versioning;
 use alloc::format;
 use alloc::sync::Arc;
@@ -24,6 +25,7 @@ pub struct Config {
     has_small_batches: bool,
     ring: Arc<Ring>,
     founding: Option<Arc<Membership>>,
+    protocol: Protocol,
 }
 
 impl Config {
@@ -42,6 +44,7 @@ impl Config {
             has_small_batches: false,
             ring,
             founding: None,
+            protocol: Protocol::default(),
         })
     }
 
@@ -81,6 +84,29 @@ impl Config {
     #[must_use]
     pub fn with_policy(self, policy: Policy) -> Config {
         Config { policy, ..self }
+    }
+
+    /// Makes the nodes run `protocol`. A variant's name becomes part of the cluster's identity.
+    #[must_use]
+    pub fn running(mut self, protocol: &Protocol) -> Config {
+        if let Some((name, old)) = protocol.name().zip(self.founding.as_ref()) {
+            let shared = (old.cluster(), "variant", name);
+            self.founding = Some(Arc::new(Membership::founding(old.current().clone(), &shared)));
+        }
+        self.modelling(protocol)
+    }
+
+    /// Like [`Config::running`], but keeps the identity, because the checker compares a variant's
+    /// disks with those of shipped nodes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn modelling(self, protocol: &Protocol) -> Config {
+        Config { protocol: protocol.clone(), ..self }
+    }
+
+    /// The protocol that the nodes run.
+    pub fn protocol(&self) -> &Protocol {
+        &self.protocol
     }
 
     /// Makes background work handle only one item per page or batch. The model checker then needs

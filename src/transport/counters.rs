@@ -97,5 +97,6 @@ pub fn of_note(note: Note) -> &'static str {
         Note::Ignored(Ignored::BadCommand) => "ignored-bad-command",
         Note::Ignored(Ignored::DiskFull) => "ignored-disk-full",
         Note::Ignored(Ignored::Verifying) => "ignored-while-verifying",
+        Note::Ignored(Ignored::OfVariant) => "ignored-stale",
     }
 }

@@ -3,6 +3,7 @@
 
 use super::codec::{Frame, MAX_PIECE_BYTES};
 use dynamo_protocol::message::{Answer, AnyLayout, Message, Operation, Request, Role, SameLayout};
+use dynamo_protocol::variant::Custom;
 use std::hash::Hash;
 
 /// A frame counts as short if it needs at most this many datagrams (pieces). Such a frame fits into
@@ -85,7 +86,8 @@ pub fn value_bytes(frame: &Frame) -> usize {
             _ => 0,
         },
         Frame::Peer { message, .. } => {
-            message.objects().map(|(_, object)| object.value_bytes()).sum()
+            let in_objects: usize = message.objects().map(|(_, object)| object.value_bytes()).sum();
+            in_objects + message.custom().map_or(0, Custom::bytes)
         }
         Frame::Reply { answer: Answer::Found { siblings, .. }, .. } => siblings
             .iter()
@@ -112,4 +114,29 @@ fn checksum(content: impl Hash) -> u32 {
     let mut hasher = crc32fast::Hasher::new();
     content.hash(&mut hasher);
     hasher.finalize()
+}
+
+/// The prefix of the counters that [`byte_counter`] names.
+pub const BYTES: &str = "bytes-";
+
+/// Returns the name of the counter for the bytes of `frame`.
+pub(crate) fn byte_counter(frame: &Frame) -> &'static str {
+    match frame {
+        Frame::Peer { message, .. } => match message.role() {
+            Role::Write(_) => "bytes-write",
+            Role::Read(_) => "bytes-read",
+            Role::Confirm(_) => "bytes-confirm",
+            Role::Forward(_) => "bytes-forward",
+            Role::ReadAnswer(_) => "bytes-read-answer",
+            Role::Acknowledgement(_) => "bytes-acknowledgement",
+            Role::Repair => "bytes-repair",
+            Role::Transfer => "bytes-transfer",
+            Role::Bookkeeping => "bytes-bookkeeping",
+            Role::Gossip | Role::Notice => "bytes-gossip",
+        },
+        Frame::Outline(_) | Frame::AskWhole { .. } => "bytes-transfer",
+        Frame::Reply { .. } => "bytes-reply",
+        Frame::Ping { .. } | Frame::Pong { .. } => "bytes-heartbeat",
+        _ => "bytes-other",
+    }
 }

@@ -20,3 +20,4 @@ mod other_clusters;
 mod procedures;
 mod resize;
 mod splits;
+mod variants;

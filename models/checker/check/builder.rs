@@ -15,13 +15,14 @@ use super::searching::rounds::Callbacks;
 use super::{CheckError, Deadline, Encoding, Engine, Finding, OutcomeList, Report, Status, key};
 use crate::cluster_model::sample_outcomes;
 use crate::cluster_model::{Action, ClusterModel, Disk, Variant};
-use crate::scenario::refit;
 use crate::scenario::{Property, Scenario, Sought, Switch};
+use crate::scenario::{all_nodes, refit};
 use crate::search::{Exploration, Limits, Marks, Progress, Spill, Team};
 #[cfg(feature = "stateright")]
 use dynamo_actor::{properties::UserProperty, search as actor_search, snapshot::Snapshot};
 use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::node::Node;
+use dynamo_protocol::variant::Protocol;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
@@ -179,7 +180,14 @@ impl<'a> Check<'a> {
         self,
         handle: impl Fn(&mut Node<Disk>, Input) -> Effects + Send + Sync + 'static,
     ) -> Self {
-        Check { variant: Variant::new(handle), ..self }
+        Check { variant: Variant::new(handle).around(self.variant.protocol.clone()), ..self }
+    }
+
+    /// Makes every node run a [`Variant`](dynamo_protocol::variant::Variant) with its own messages,
+    /// state and timers. That turns off the abstraction, symmetry and the pruning of messages.
+    /// Without a limit on states or time, the check is [quick](Check::quick).
+    pub fn protocol(self, protocol: impl Into<Protocol>) -> Self {
+        Check { variant: self.variant.clone().around(protocol.into()), ..self }
     }
 
     /// Adds an invariant: a condition that must be true in every state. It is checked on the model
@@ -479,9 +487,11 @@ impl<'a> Check<'a> {
 
     /// Returns a query with the options of this check, and with nothing to search for yet.
     pub(super) fn query<'s>(&self, scenario: &'s Scenario, deadline: Deadline) -> Query<'s> {
+        // A variant has no abstraction, so its search would often not end.
+        let is_unlimited = self.limits.states.is_none() && self.limits.time.is_none();
         Query {
             takes_shortcuts: self.reductions.is_on(),
-            is_quick: self.is_quick,
+            is_quick: self.is_quick || (is_unlimited && self.variant.changes_the_protocol()),
             is_test: self.is_test,
             is_brief: self.brief_states.is_some(),
             first_states: first_states(scenario, self.is_test).min(self.most_first_states),
@@ -508,6 +518,13 @@ impl<'a> Check<'a> {
             return Err(CheckError::Unsupported(
                 "the search of a variant cannot be saved: a later one could not tell whether the \
                  variant is the same",
+            ));
+        }
+        let scenario = self.fitted();
+        if self.variant.changes_the_protocol() && all_nodes(&scenario) > scenario.cluster.nodes {
+            return Err(CheckError::Unsupported(
+                "a variant may talk to any node, so a few nodes cannot stand for a large cluster: \
+                 use at most 7 nodes",
             ));
         }
         if self.team.is_some() && self.disk.is_none() {

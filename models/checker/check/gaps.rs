@@ -174,7 +174,11 @@ impl Report {
         let without_run = self.findings.iter().filter(|finding| finding.trace.is_none());
         let conditions = without_run.filter_map(|finding| finding.condition.as_deref());
         let of_clients = conditions.flat_map(|condition| condition.gaps.iter().copied()).collect();
-        named_gaps(self.model.scenario(), &self.holding(), &of_clients)
+        let mut named = named_gaps(self.model.scenario(), &self.holding(), &of_clients);
+        if self.model.variant().changes_the_protocol() && !self.holding().is_empty() {
+            named.extend(HIDDEN_FROM_VARIANTS.map(|behaviour| (behaviour.into(), None)));
+        }
+        named
     }
 
     /// Returns the behaviours of real nodes that at least one `holds` verdict does not fully cover.
@@ -192,6 +196,13 @@ impl Report {
         named.into_iter().map(|(behaviour, _setting)| behaviour).collect()
     }
 }
+
+/// What the model leaves out because the shipped protocol does not depend on it. A variant may.
+const HIDDEN_FROM_VARIANTS: [&str; 3] = [
+    "placements that differ only in the ids of nodes",
+    "gossip between nodes that agree",
+    "real time: the clock advances only with each put",
+];
 
 /// Describes everything that the verdicts `holding` leave out: behaviours of real nodes, the
 /// failures of real clients in `of_clients`, and runs that an assumption excludes. Each description

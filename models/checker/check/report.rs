@@ -306,6 +306,13 @@ impl Report {
 /// Prints one line for each result, then the caveats, and then one line that says what was checked.
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let variant = self.model.variant();
+        if variant.changes_the_protocol() {
+            let name = variant.protocol.name();
+            let name = name.map_or("a variant".into(), |name| format!("the variant {name}"));
+            let off = "the abstraction, symmetry and pruning are off";
+            writeln!(f, "Protocol: {name}. No theorem applies, and {off}.")?;
+        }
         let conclusions = self.conclusions();
         for conclusion in &conclusions {
             writeln!(f, "{conclusion}")?;

@@ -46,7 +46,8 @@ fn the_actors_take_the_steps_of_the_cluster_model() {
             }
         }
     }
-    let missed: Vec<_> = Kind::ALL.iter().filter(|kind| !kinds.contains(&(**kind as u8))).collect();
+    let missed: Vec<_> =
+        Kind::SHIPPED.iter().filter(|kind| !kinds.contains(&(**kind as u8))).collect();
     assert!(missed.is_empty(), "{missed:?}");
 }
 

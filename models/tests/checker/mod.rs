@@ -12,4 +12,5 @@ mod proved;
 mod schedule;
 mod shortening;
 mod suite;
+mod variants;
 mod variations;

@@ -12,7 +12,7 @@ fn checked(scenario: &Scenario) -> Report {
 /// Returns the only conclusion on `scenario`: its status, its variation and its words.
 fn concluded(scenario: &Scenario) -> (Status, Option<Variation>, String) {
     let conclusion = checked(scenario).conclusions().remove(0);
-    let words = format!("{} {}", conclusion.scope, conclusion.cause().unwrap_or_default());
+    let words = format!("{} {}", conclusion.verdict(), conclusion.cause().unwrap_or_default());
     (conclusion.status, conclusion.variation, words)
 }
 

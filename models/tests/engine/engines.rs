@@ -60,7 +60,7 @@ fn coverage_adds_up_and_keeps_to_the_budgets() {
     }
     taken.sort();
     taken.dedup();
-    let never: Vec<_> = Kind::ALL.iter().filter(|kind| !taken.contains(kind)).collect();
+    let never: Vec<_> = Kind::SHIPPED.iter().filter(|kind| !taken.contains(kind)).collect();
     assert!(never.is_empty(), "{never:?} are never taken in any small scenario");
 }
 

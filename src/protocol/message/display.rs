@@ -119,6 +119,7 @@ impl fmt::Display for SameLayout {
                 write!(f, "reap-yes {round:?}{}", Keys(tombstones))
             }
             SameLayout::Reap { tombstones } => write!(f, "reap{}", Keys(tombstones)),
+            SameLayout::Custom(custom) => write!(f, "{custom}"),
         }
     }
 }
@@ -143,6 +144,7 @@ impl fmt::Display for AnyLayout {
             AnyLayout::AskMark { .. } => f.write_str("which mark?"),
             AnyLayout::KnownMark { mark, .. } => write!(f, "knows mark {mark}"),
             AnyLayout::Marked { mark } => write!(f, "mark {mark}"),
+            AnyLayout::Custom(custom) => write!(f, "{custom}"),
         }
     }
 }

@@ -92,6 +92,7 @@ impl SameLayout {
             | SameLayout::ReapAsk { .. }
             | SameLayout::ReapYes { .. }
             | SameLayout::Reap { .. } => Role::Bookkeeping,
+            SameLayout::Custom(custom) => custom.role(),
         }
     }
 }
@@ -112,6 +113,7 @@ impl AnyLayout {
             AnyLayout::AskMark { .. } | AnyLayout::KnownMark { .. } | AnyLayout::Marked { .. } => {
                 Role::Notice
             }
+            AnyLayout::Custom(custom) => custom.role(),
         }
     }
 }

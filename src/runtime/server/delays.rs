@@ -162,6 +162,7 @@ impl Delays {
             // all peers (`gossip.rs`).
             (Delay::Gossip, _) => ms(lengths.gossip_ms),
             (Delay::Settle, _) => ms(lengths.settle_ms),
+            (Delay::Ms(length), _) => ms(length.into()),
         }
     }
 

@@ -12,6 +12,7 @@ use dynamo_client::wire::resolve;
 use dynamo_protocol::config::Config;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::ring::Member;
+use dynamo_protocol::variant::Protocol;
 use dynamo_server::cluster::ClusterTable;
 use dynamo_server::delays::Lengths;
 use dynamo_server::file::BadFile;
@@ -104,6 +105,9 @@ pub struct NodeConfig {
     /// See [`Lengths::settle_ms`].
     #[serde(default = "is::<{ Lengths::DEFAULT.settle_ms }>")]
     pub settle_ms: u64,
+    /// The protocol that the node runs. No file can set it: only a user's own program can.
+    #[serde(skip)]
+    pub protocol: Protocol,
     /// Faults to inject, for tests.
     pub faults: Option<FaultConfig>,
     /// Maps member names to `HOST:PORT`. The node resolves these host names repeatedly while it
@@ -231,7 +235,7 @@ impl NodeConfig {
 
     /// The configuration of the core.
     pub fn protocol(&self) -> Result<Config> {
-        self.cluster.config(self.founders())
+        Ok(self.cluster.config(self.founders())?.running(&self.protocol))
     }
 
     /// The timeouts and intervals.
@@ -268,6 +272,10 @@ impl NodeConfig {
         ensure!(
             ids.all(|id| id < u64::MAX - 1),
             "the two highest ids are reserved; use a lower one"
+        );
+        ensure!(
+            self.journal.is_none() || self.protocol.name().is_none(),
+            "`dynamo audit` cannot replay a variant of the protocol; remove `journal`"
         );
         self.check_joiner()?;
         self.check_addresses()?;

@@ -110,7 +110,9 @@ fn server_of(
     if damaged > 0 {
         server.counters_mut().add("damaged-records", damaged);
     }
-    dynamo_server::name_cluster(&mut server, config.cluster.name.clone());
+    let variant = config.protocol.name().map(|name| format!("variant {name}"));
+    let names = Vec::from_iter(config.cluster.name.clone().into_iter().chain(variant));
+    dynamo_server::name_cluster(&mut server, (!names.is_empty()).then(|| names.join(", ")));
     dynamo_server::listen(&mut server, bound, dynamo_client::names::is_local);
     server
 }

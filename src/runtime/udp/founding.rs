@@ -74,7 +74,8 @@ fn settings(config: &NodeConfig) -> Settings {
     let nodes = config.nodes.iter().map(|node| (format!("node {}", node.name), describe(node)));
     let order: Vec<&str> = config.nodes.iter().map(|node| node.name.as_str()).collect();
     let order = ("the order of [[nodes]]".into(), order.join(" "));
-    fixed.chain(nodes).chain([order]).collect()
+    let variant = config.protocol.name().map(|name| ("the protocol variant".into(), name.into()));
+    fixed.chain(nodes).chain([order]).chain(variant).collect()
 }
 
 /// Describes a member by id, weight and zone. The address is left out, because it may change.

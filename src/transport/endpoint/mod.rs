@@ -105,6 +105,11 @@ pub struct Endpoint {
     /// The encryption state. If set, all datagrams in both directions must be encrypted.
     pub encryption: Option<Box<Encryption>>,
     pub counters: Counters,
+    /// Whether `counters` also has the bytes of the queued frames, by their kind.
+    pub counts_bytes: bool,
+    /// Whether a member's message needs a stamp. A variant's node demands one, because only the
+    /// stamp tells its peers from shipped nodes.
+    pub demands_stamps: bool,
     from_peers: Fragments<Duration>,
     from_clients: Fragments<Duration>,
     /// Large puts that were paused after their first datagrams, until the node passes them to
@@ -162,6 +167,8 @@ impl Endpoint {
             queued,
             open,
             contacts,
+            counts_bytes: false,
+            demands_stamps: false,
             stamps: Stamps::NONE,
             ready,
             next_expiry: Duration::ZERO,
@@ -302,6 +309,9 @@ impl Endpoint {
                 return Some(why);
             }
         };
+        if self.counts_bytes {
+            self.counters.add(crate::traffic::byte_counter(frame), packed.bytes());
+        }
         if packed.count() == 1 {
             self.queue_small(to, packed, Lane::of(frame), shares);
             return None;

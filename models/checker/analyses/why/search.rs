@@ -78,7 +78,8 @@ impl<'a> Search<'a> {
         let scenario = self.report.model.scenario();
         let idle = Arc::new(IdleChoices::new(&self.report.model, &wrong_choices(scenario)));
         let watcher = idle.clone();
-        let mut variant = Variant::new(move |node, input| watcher.handle(node, &input));
+        let mut variant = Variant::new(move |node, input| watcher.handle(node, &input))
+            .around(self.report.model.variant().protocol.clone());
         if self.report.model.variant().is_shipped() {
             variant = variant.only_watching();
         }

@@ -104,8 +104,11 @@ impl Server {
         self.delays.heard(from, &mut self.timers, self.now.at);
         let is_page = matches!(message, Message::SameLayout(SameLayout::RefillPage { .. }));
         let answered = message.request().filter(|_| message.is_answer());
+        let is_of_variant = message.custom().is_some();
         self.step_or_delay(address, Input::Peer { from, view, message, ambient });
+        // An answer to the shipped protocol must not end the repetition of a variant's message.
         if let Some(id) = answered
+            && (is_of_variant || !self.node.holds(id))
             && !self.node.needs_answer(id, from)
         {
             self.repeats.settled(from, id, self.now.at);

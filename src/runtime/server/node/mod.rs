@@ -211,6 +211,7 @@ impl<S: Store> Server<S> {
         let timeout = Duration::from_millis(lengths.request_timeout_ms);
         let detector = Detector::new(timeout, random.next_u64(), now.at);
         endpoint.uploads = Some(Vec::new());
+        endpoint.demands_stamps = config.protocol().name().is_some();
         endpoint.limit_delays(lengths.request_timeout_ms, lengths.reap_ms, config.settings().reap);
         let mut server = Server {
             me,
@@ -322,6 +323,11 @@ impl Server {
 
     pub fn counters_mut(&mut self) -> &mut Counters {
         &mut self.endpoint.counters
+    }
+
+    /// Makes the counters include the bytes that this node sends, by the kind of message.
+    pub fn count_bytes(&mut self) {
+        self.endpoint.counts_bytes = true;
     }
 
     pub fn inputs(&self) -> u64 {

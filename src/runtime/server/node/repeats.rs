@@ -291,7 +291,7 @@ impl Server {
         link.unanswered.retain(|id, sent| self.is_awaited(*id, peer, sent));
         let (mut is_any_late, mut due) = (false, now + interval);
         for (id, sent) in &mut link.unanswered {
-            let is_urgent = self.node.needs_answer(*id, peer);
+            let is_urgent = self.node.needs_answer(*id, peer) || self.node.holds(*id);
             // The peer has missed several pings, so this node may be cut off from the network.
             // Count the wait as a stall, which warns clients long before the failure detector
             // reacts.
@@ -340,7 +340,9 @@ impl Server {
         let window = if sent.addressee.is_some() { interval * ATTEMPTS } else { max_delay };
         self.now.at < sent.first + window
             && !self.is_replaying()
-            && (self.node.needs_answer(id, peer) || (is_put && self.node.is_answered(id)))
+            && (self.node.needs_answer(id, peer)
+                || self.node.holds(id)
+                || (is_put && self.node.is_answered(id)))
     }
 
     /// Whether `sent` may be retransmitted to `peer` now.

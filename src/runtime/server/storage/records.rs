@@ -57,6 +57,7 @@ pub(super) fn spell(key: &RecordKey, mut write: impl FnMut(&[u8])) {
         RecordKey::Founding => named(11, &[]),
         RecordKey::MarkFor(node) => named(12, &[&node.0.to_be_bytes()]),
         RecordKey::MarkOf(node) => named(13, &[&node.0.to_be_bytes()]),
+        RecordKey::Custom(key) => named(14, &[&key.0]),
         RecordKey::Tree { range, path } => {
             // Write each nibble as a whole byte, so that the encoded paths sort like the paths.
             let nibbles: Vec<u8> = path.nibbles().collect();
@@ -85,6 +86,7 @@ pub fn decode_key(bytes: &[u8]) -> Option<RecordKey> {
         (11, []) => Some(RecordKey::Founding),
         (12, rest) => Some(RecordKey::MarkFor(NodeId(u64::from_be_bytes(rest.try_into().ok()?)))),
         (13, rest) => Some(RecordKey::MarkOf(NodeId(u64::from_be_bytes(rest.try_into().ok()?)))),
+        (14, rest) => Some(RecordKey::Custom(key(rest))),
         (8, rest) => {
             let (range, nibbles) = rest.split_first_chunk()?;
             let path = Path::from_nibbles(nibbles)?;
@@ -152,6 +154,7 @@ pub(super) fn read_record(
         Record::Staged(_) => tag == 10,
         Record::Founding(_) => tag == 11,
         Record::Mark(_) => matches!(tag, 12 | 13),
+        Record::Custom(_) => tag == 14,
     };
     if fits { Ok(record) } else { Err(Unread::Damaged) }
 }

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 pub fn page(reports: &[Checked]) -> String {
     let (sheet, sentences) = total(reports);
     let all = whole(reports);
-    let lesson = match Kind::ALL.iter().filter(|&&kind| all.of(kind as u8).steps == 0).count() {
+    let lesson = match Kind::SHIPPED.iter().filter(|&&kind| all.of(kind as u8).steps == 0).count() {
         0 => "Every kind of step that a cluster can take was taken, so no mechanism is left out."
             .into(),
         count => format!("{count} kinds of steps that a cluster can take were never taken."),
@@ -59,7 +59,7 @@ pub fn text(reports: &[Checked]) -> String {
 /// other two list the protocol events (mechanisms) that were reached, and those that were not.
 fn total(reports: &[Checked]) -> (Sheet, Vec<String>) {
     let all = whole(reports);
-    let idle = Kind::ALL.iter().copied().filter(|&kind| all.of(kind as u8).steps == 0);
+    let idle = Kind::SHIPPED.iter().copied().filter(|&kind| all.of(kind as u8).steps == 0);
     let reaches = |&mechanism: &Mechanism| {
         reports.iter().any(|(_, report)| report.reached().any(|reached| reached == mechanism))
     };
@@ -95,7 +95,7 @@ fn sentence<'a>(what: &str, names: impl Iterator<Item = &'a str>) -> String {
 }
 
 fn sheet(coverage: Coverage, is_shown: impl Fn(Kind) -> bool) -> Sheet {
-    let kinds = Kind::ALL.iter().map(|&kind| (kind, coverage.of(kind as u8)));
+    let kinds = Kind::SHIPPED.iter().map(|&kind| (kind, coverage.of(kind as u8)));
     let shown = kinds.filter(|&(kind, taken)| is_shown(kind) || taken.steps > 0);
     let rows = shown.map(|(kind, taken)| (kind.name(), taken)).chain([("all", coverage.all())]);
     let row = |(name, Taken { steps, new }): (&str, Taken)| {

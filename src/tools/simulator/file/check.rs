@@ -22,12 +22,22 @@ impl Simulation {
         toml::from_str(text).expect("a test reads it")
     }
 
+    /// Parses and checks the text of a setup file.
+    #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
+    pub fn parse(text: &str) -> Result<Simulation> {
+        Simulation::parse_file(Path::new("the simulation"), text)
+    }
+
     /// Reads and checks a setup file.
     #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn read(path: &Path) -> Result<Simulation> {
-        let text = dynamo_latency::read(path)?;
+        Simulation::parse_file(path, &dynamo_latency::read(path)?)
+    }
+
+    #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
+    fn parse_file(path: &Path, text: &str) -> Result<Simulation> {
         let fits = |simulation: &Simulation| simulation.cluster.check(&simulation.members());
-        let mut simulation = dynamo_server::file::parse(path, &text, fits)?;
+        let mut simulation = dynamo_server::file::parse(path, text, fits)?;
         simulation.folder = path.parent().unwrap_or(Path::new("")).into();
         simulation.check().with_context(|| path.display().to_string())?;
         Ok(simulation)

@@ -6,6 +6,7 @@ use crate::file::steady::Steady;
 use dynamo_latency::Delay;
 pub use dynamo_latency::Latency;
 pub use dynamo_properties::Property;
+use dynamo_protocol::variant::Protocol;
 use dynamo_server::cluster::ClusterTable;
 use dynamo_server::delays::Lengths;
 use dynamo_transport::endpoint::QUEUE_BYTES;
@@ -80,6 +81,9 @@ pub struct Simulation {
     /// delays.
     #[serde(skip)]
     pub folder: PathBuf,
+    /// The protocol that the nodes run. No file can set it: only a user's own program can.
+    #[serde(skip)]
+    pub protocol: Protocol,
 }
 
 /// The table `[library]`, which has no keys. If the table is present, each simulated client runs

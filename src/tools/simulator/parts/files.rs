@@ -74,6 +74,7 @@ impl Files {
         else {
             return false;
         };
+        let config = config.running(self.config.protocol());
         self.config = Arc::new(config.with_policy(*self.config.policy()));
         true
     }

@@ -2,6 +2,7 @@
 
 use crate::file::setup::Property;
 use crate::pbs::Histogram;
+use dynamo_transport::traffic::BYTES;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -154,6 +155,19 @@ impl Outcome {
     /// How many faults of this kind were injected.
     pub fn faults(&self, kind: FaultKind) -> u64 {
         self.counts.get(kind.counter()).copied().unwrap_or(0)
+    }
+
+    /// How many requests failed, or got no answer in time.
+    pub fn failures(&self) -> u64 {
+        let names = ["quorum-unavailable", "timed-out", "refused", "given-up"];
+        names.iter().filter_map(|name| self.counts.get(*name)).sum()
+    }
+
+    /// The bytes that the nodes have sent, by the kind of message. Headers of fragments and of the
+    /// encryption do not count.
+    pub fn bytes(&self) -> BTreeMap<&str, u64> {
+        let counts = self.counts.iter();
+        counts.filter_map(|(name, bytes)| Some((name.strip_prefix(BYTES)?, *bytes))).collect()
     }
 
     pub(crate) fn add(&mut self, name: &str, more: u64) {

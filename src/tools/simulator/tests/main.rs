@@ -11,6 +11,7 @@ mod restores;
 mod service;
 mod simulate;
 mod steady;
+mod variants;
 
 use dynamo_allocator as _;
 use dynamo_simulator::{Outcome, Simulation};

@@ -177,7 +177,7 @@ impl Prepared {
         simulation.check_library()?;
         Ok(Prepared {
             setup: Arc::new(simulation.clone()),
-            config: Arc::new(simulation.founding_config()?),
+            config: Arc::new(simulation.founding_config()?.running(&simulation.protocol)),
             changes: simulation.changes.clone().unwrap_or_default(),
             workload: Workload::new(simulation)?,
             has_library: simulation.library.is_some(),
@@ -211,6 +211,8 @@ impl World {
         let [for_load, for_network, nodes, changes] =
             [0, 1, 2, 4].map(|purpose| stream(seed, purpose));
         let random = Randoms { load: for_load, network: for_network, nodes, changes };
+        // The proved model describes only the shipped protocol.
+        let steps = if setup.protocol.name().is_some() { 0 } else { steps };
         let is_register = config.versioning() == Versioning::LastWriterWins;
         let mut world = World {
             seed,

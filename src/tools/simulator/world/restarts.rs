@@ -122,6 +122,7 @@ impl World {
         let effects = core.handle(Input::Start(start));
         let random = self.random_of(node, process);
         let mut server = Server::new(about, (core, effects), random, self.clock(skew));
+        server.count_bytes();
         server.is_restored = matches!(start, Start::Restored { .. });
         if self.setup.sealed {
             server.encrypt(secrets(&[Role::Member, Role::Client]), seed_of(id.0, process));

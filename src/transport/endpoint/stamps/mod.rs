@@ -207,6 +207,9 @@ impl Endpoint {
     }
 
     fn check_unstamped(&mut self, from: SocketAddr, frames: &mut Vec<Frame>, now: Duration) {
+        if self.demands_stamps {
+            frames.retain(|frame| purpose(frame) != Purpose::MembersCall);
+        }
         let has = |wanted| frames.iter().any(|it| purpose(it) == wanted);
         let identity = &mut self.contact(from).identity;
         match identity.kind {

@@ -1,0 +1,112 @@
+//! A user's variant of the protocol: an actor that wraps a [`Node`](crate::node::Node).
+//! `docs/variants.md` is the manual.
+//!
+//! A variant's code is part of the [`Config`](crate::config::Config), and its state is part of the
+//! node. So whatever runs a node runs the variant: the checker, the simulator and a real server.
+//!
+//! | file | job |
+//! |---|---|
+//! | `out.rs` | what a variant can do in one step |
+//! | `running.rs` | passes each input to the variant, inside the node's guards |
+//! | `protocol.rs` | erases the variant's types, so that no other type is generic over a variant |
+//! | `carried.rs` | the variant's messages and timers, as the rest of the project carries them |
+
+mod carried;
+mod out;
+mod protocol;
+mod running;
+
+pub use carried::{Alarm, Custom};
+pub use out::Out;
+pub use protocol::Protocol;
+
+use crate::door::Input;
+use crate::ids::{NodeId, RequestId};
+use crate::membership::View;
+use alloc::vec::Vec;
+use core::fmt::Debug;
+use core::hash::Hash;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+/// A variant of the protocol. Each method must depend only on its arguments.
+///
+/// No method is called while the node is stopped, or checks whether its disk is an old backup.
+#[allow(unused_variables)]
+pub trait Variant: Sized + Send + Sync + 'static {
+    /// Part of the cluster's identity: nodes with different names refuse each other. Put a version
+    /// into the name, and raise it when a message or a record changes.
+    const NAME: &'static str;
+    /// The variant's own messages. Traces show them with `Debug`.
+    type Msg: Debug + Serialize + DeserializeOwned;
+    /// The variant's own memory on each node. A crash resets it.
+    type State: Data + Default;
+    /// The variant's own timers. In the checker, such a timer may fire at any time.
+    type Timer: Data;
+
+    /// Says which part a message plays in a client's request.
+    fn role(msg: &Self::Msg) -> Role;
+
+    /// Returns the request that does not time out while `timer` is set, if any. The checker knows
+    /// no durations, so this is the only way to make a retry come before the timeout.
+    fn postpones(timer: &Self::Timer) -> Option<RequestId> {
+        None
+    }
+
+    /// Called when the node has started. Messages that this method sends are dropped, so set a
+    /// timer instead.
+    fn on_start(&self, state: &mut Self::State, out: &mut Out<Self>) {}
+
+    /// Called for each input that the shipped protocol knows.
+    fn on_input(&self, state: &mut Self::State, input: Input, out: &mut Out<Self>) {
+        out.handle(input);
+    }
+
+    /// Called when one of the variant's messages has arrived, and has passed the node's guards.
+    fn on_msg(&self, state: &mut Self::State, from: Peer, msg: Self::Msg, out: &mut Out<Self>) {}
+
+    /// Called when one of the variant's timers fires.
+    fn on_timeout(&self, state: &mut Self::State, timer: Self::Timer, out: &mut Out<Self>) {}
+}
+
+/// A type that a variant can keep in a node's memory.
+pub trait Data:
+    Clone + Debug + PartialEq + Hash + Serialize + DeserializeOwned + Send + Sync + 'static
+{
+}
+
+impl<T> Data for T where
+    T: Clone + Debug + PartialEq + Hash + Serialize + DeserializeOwned + Send + Sync + 'static
+{
+}
+
+/// The part that a variant's message plays. A server repeats a `Read` or a `Write` while its
+/// request waits for the receiver. Only answers are accepted from a node that uses other layouts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum Role {
+    /// Asks a replica on behalf of a get.
+    Read(RequestId),
+    /// Answers a `Read`.
+    ReadAnswer(RequestId),
+    /// Asks a replica on behalf of a put.
+    Write(RequestId),
+    /// Answers a `Write`.
+    WriteAnswer(RequestId),
+    /// Belongs to no request, and is never repeated.
+    Background,
+}
+
+/// The sender of a message. It includes the layouts that the sender used, so that an answer which a
+/// variant has kept cannot count under later layouts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Peer {
+    /// The sender.
+    pub id: NodeId,
+    view: View,
+}
+
+fn encode(value: &impl Serialize) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    crate::encoding::append(value, &mut bytes);
+    bytes
+}
