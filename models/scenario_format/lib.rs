@@ -155,7 +155,7 @@ pub use remarks::Spelling;
 pub use remarks::{has_chosen_clients, remarks};
 pub use search::{Keys, SearchBounds};
 pub use setup::SetupStep;
-pub use standard::{StandardScenario, select_properties};
+pub use standard::{StandardScenario, select_properties, zone_names};
 pub use steps::{Op, Put, Step, stem};
 pub use switches::FaultSwitch;
 

@@ -44,7 +44,7 @@ impl StandardScenario<'_> {
         self.faults.check(&cluster)?;
         let mut scenario = self.with_clients(cluster);
         let members = self.zoned_members.unwrap_or_default();
-        scenario.placement.zones = zones(members);
+        scenario.placement.zones = zone_names(members);
         let names =
             Vec::from_iter(members.iter().map(|member| member.zone.clone().unwrap_or_default()));
         let mut down = Vec::new();
@@ -143,7 +143,7 @@ fn with_second_writer(mut scenario: Scenario) -> Scenario {
 
 /// Returns the zone name of each member. If a member has no zone, or a name is not valid in a
 /// scenario file, all zones get numbered names such as `zone0` instead.
-fn zones(members: &[Member]) -> Vec<String> {
+pub fn zone_names(members: &[Member]) -> Vec<String> {
     let fits = |zone: &String| check_zone(zone).is_ok();
     let number = |(index, member): (usize, &Member)| {
         let first = members.iter().position(|it| it.zone.is_some() && it.zone == member.zone);

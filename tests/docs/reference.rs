@@ -87,6 +87,7 @@ fn value(kind: &str) -> String {
     let plain = match kind {
         "u32" | "u64" | "i64" | "usize" => "integer",
         "f64" => "number",
+        "Target" => "target",
         "bool" => "boolean",
         "String" => "text",
         "SocketAddr" => "address",

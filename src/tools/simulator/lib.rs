@@ -31,11 +31,13 @@ pub use file::demands::{Demand, demand_on};
 pub use file::procedure::Procedure;
 pub use file::setup::*;
 pub use file::steady::{Steady, WritePattern};
+pub use file::targets::Target;
 pub use parts::load::Keys;
 pub use parts::sockets::SentDatagrams;
 pub use results::outcome::{AGES_MS, FaultKind, Outcome, Probe, Staleness, Tally, Violation};
 pub use results::refinement::{Deviation, Refine, Refinement};
 pub use results::seeds::{Seeds, Shard};
+pub use results::service::{Durations, Phase, SLICES, Seen, Served, Service};
 pub use results::sum::{FORMAT, Sum};
 #[cfg(unix)]
 pub use runs::library::cluster::{LibraryCluster, NodeFault};

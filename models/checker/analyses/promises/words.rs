@@ -4,8 +4,8 @@ pub use super::bounds::{bounds, bounds_of_searches, not_covered};
 pub use super::tolerance::down;
 
 use super::{
-    Condition, Explored, Promise, Remedy, Source, Terms, enough_nodes, explored, is_searchable,
-    proved, smallest,
+    Condition, Explored, Promise, Remedy, Source, Terms, counterexample, enough_nodes, explored,
+    is_searchable, is_settled, proved, smallest,
 };
 use crate::cluster_model::ModelError;
 use crate::cluster_model::numbers::counted;
@@ -13,8 +13,10 @@ use crate::guarantees::rules::needs_fault;
 use crate::guarantees::settled::{Settled, settled};
 use crate::scenario::{Cluster, Durability, Fault, FaultCounts, Faults, Quorum};
 use crate::search::{Limits, Progress};
+use crate::trace::Found;
 use dynamo_protocol::words::listed;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 
 /// Whether a cluster gives one guarantee, and if not, what breaks it.
 pub struct Answer {
@@ -46,6 +48,9 @@ pub struct Answer {
 
 /// The maximum number of faults per run that an answer can consider.
 pub const MOST_FAULTS: u8 = 2;
+
+/// The most states for trying on one guarantee the faults that break another.
+const BORROWED_FAULT_STATES: u64 = 200_000;
 
 impl Answer {
     /// Finds the answer for runs with at most `most` faults: from a theorem, the table or a rule if
@@ -105,6 +110,33 @@ impl Answer {
             remedies.truncate(whole.map_or(remedies.len(), |whole| whole + 1));
         }
         Ok(Answer { remedies, ..answer })
+    }
+
+    /// Tries on `promise` the faults that break the guarantees of `earlier`, which are answers on
+    /// one cluster. Returns `None` if the answer is known without a search, or if a short search
+    /// finds no violation with these faults.
+    pub fn like(
+        earlier: &[Answer],
+        promise: Promise,
+        limits: Limits,
+        report: &mut dyn FnMut(&Progress) -> bool,
+    ) -> Result<Option<Answer>, ModelError> {
+        let Some(Answer { cluster, most, .. }) = earlier.first() else { return Ok(None) };
+        if is_settled(cluster, promise, *most) || !is_searchable(cluster) {
+            return Ok(None);
+        }
+        let allowed = promise.faults(cluster, *most).budgets;
+        let ways = earlier.iter().flat_map(|answer| answer.broken_by.iter().flatten());
+        let limits = Limits { states: Some(BORROWED_FAULT_STATES), ..limits };
+        for &faults in BTreeSet::from_iter(ways.filter(|way| way.is_within(allowed))) {
+            let found = counterexample(&smallest(*cluster), promise, faults, limits, report)?;
+            if let Found::Trace(run) = found {
+                let broken_by = Some(vec![run.before(run.steps.len()).spent]);
+                let found = Explored { broken_by, is_example: true, states: 0 };
+                return Ok(Some(Answer::of(cluster, promise, *most, found, Source::Search)));
+            }
+        }
+        Ok(None)
     }
 
     /// Finds the answer by a search, even if a theorem, the table or a rule could give it. Suggests

@@ -7,7 +7,7 @@ use crate::report::numbers::{interval, ms, share};
 use anyhow::{Context as _, Result, bail, ensure};
 use dynamo_latency::Latency;
 use dynamo_simulator::pbs::{self, Histogram, Legs, Quorum, Study, wilson};
-use dynamo_simulator::{Contact, Event, Outcome, Probe, Refine, Seeds, Shard, Simulation};
+use dynamo_simulator::{Contact, Event, Outcome, Probe, Refine, Seeds, Shard, Simulation, Target};
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 
@@ -365,10 +365,14 @@ fn failures(setup: &Simulation, failing: u32, down: u32) -> Vec<Event> {
         // Pick the failing nodes in a scrambled order. Each group of `nodes` failures hits every
         // node once, unless `nodes` is a multiple of 5.
         let node = (time * 5 + time / setup.nodes) % setup.nodes;
-        Event { split: Some(vec![node]), ..Event::at(f64::from(time) * period, period) }
+        Event {
+            split: Some(vec![Target::Node(node)]),
+            ..Event::at(f64::from(time) * period, period)
+        }
     });
     let always = setup.load.duration_ms as f64;
-    let crashes = (0..down).map(|node| Event { crash: Some(node), ..Event::at(0.0, always) });
+    let crashes =
+        (0..down).map(|node| Event { crash: Some(Target::Node(node)), ..Event::at(0.0, always) });
     split.chain(crashes).collect()
 }
 

@@ -41,7 +41,7 @@ Examples:
 pub(crate) struct ExploreArgs {
     /// The run or scenario to explore: the name of a built-in scenario, a scenario file, a trace
     /// file (.json), or the id of a museum bug
-    #[arg(value_name = "SCENARIO", conflicts_with_all = question::OF_A_NEW_CLUSTER)]
+    #[arg(value_name = "SCENARIO")]
     scenario: Option<PathBuf>,
 
     #[command(flatten)]
@@ -113,10 +113,11 @@ impl ExploreArgs {
             return Ok((self.question.scenario()?.context(missing)?, None));
         };
         let (mut scenario, saved) = if name.extension().is_some_and(|ending| ending == "json") {
+            self.question.refuse_members("a saved run")?;
             let saved = replay_on_core(&trace::read(name)?)?;
             (saved.model.scenario().clone(), Some(saved))
         } else {
-            (scenario_or_bug(name)?, None)
+            (scenario_or_bug(name, &self.question)?, None)
         };
         self.question.narrow(&mut scenario)?;
         Ok((scenario, saved))
@@ -133,8 +134,10 @@ impl ExploreArgs {
     }
 }
 
-pub(super) fn scenario_or_bug(name: &Path) -> anyhow::Result<Scenario> {
-    bug(name).map_or_else(|| scenarios::load(&scenarios::file(name)?), exhibit)
+pub(super) fn scenario_or_bug(name: &Path, question: &Question) -> anyhow::Result<Scenario> {
+    let Some(bug) = bug(name) else { return question.load(&scenarios::file(name)?) };
+    question.refuse_members("a bug of the museum")?;
+    exhibit(bug)
 }
 
 /// Returns the id of the museum bug called `name`. Returns `None` if there is no such bug, or if a

@@ -19,8 +19,6 @@ pub(super) struct Members {
     pub(super) all: Vec<Member>,
     /// Where the members come from, for use in messages: the file's path, or `--zones`.
     pub(super) source: String,
-    /// The flag and value that select these members, for use in suggested commands.
-    pub(super) flag: String,
 }
 
 impl ZonesArg {
@@ -45,11 +43,7 @@ impl ZonesArg {
         if let Some(file) = file {
             let (all, source) = (of(&NodeConfig::read(file)?), file.display().to_string());
             crate::warn_of_zones(all.iter().flat_map(|member| &member.zone));
-            return Ok(Some(Members {
-                all,
-                flag: format!("--config {}", quoted(&source)),
-                source,
-            }));
+            return Ok(Some(Members { all, source }));
         }
         let mut all = Vec::new();
         for (id, zone) in (0..).map(NodeId).zip(&self.zones) {
@@ -58,8 +52,17 @@ impl ZonesArg {
             all.push(Member { id, name, weight: 1, zone, address: String::new() });
         }
         crate::warn_of_zones(&self.zones);
-        let flag = format!("--zones {}", self.zones.join(","));
-        Ok((!all.is_empty()).then(|| Members { all, source: "--zones".into(), flag }))
+        Ok((!all.is_empty()).then(|| Members { all, source: "--zones".into() }))
+    }
+
+    /// Returns the flag that selects the members, for suggested commands: `--config` with `file`, or
+    /// `--zones`. The text begins with a space, and is empty if neither is given.
+    pub(super) fn flag(&self, file: Option<&Path>) -> String {
+        match file {
+            Some(file) => format!(" --config {}", quoted(&file.to_string_lossy())),
+            None if self.zones.is_empty() => String::new(),
+            None => format!(" --zones {}", self.zones.join(",")),
+        }
     }
 }
 

@@ -65,9 +65,18 @@ pub(super) fn list(only: Option<&Path>) -> anyhow::Result<String> {
     Ok(text)
 }
 
-pub(super) fn load(file: &Path) -> anyhow::Result<Scenario> {
+/// Returns the text of the built-in scenario at `file`, unless such a file exists.
+fn built_in(file: &Path) -> Option<&'static str> {
     let known = dynamo_web::suite().find(|(path, _)| !file.exists() && in_folder(path) == file);
-    if let Some((_, text)) = known {
+    known.map(|(_, text)| text)
+}
+
+pub(super) fn text(file: &Path) -> anyhow::Result<String> {
+    built_in(file).map_or_else(|| dynamo_latency::read(file), |text| Ok(text.into()))
+}
+
+pub(super) fn load(file: &Path) -> anyhow::Result<Scenario> {
+    if let Some(text) = built_in(file) {
         return Ok(Scenario::parse(text, &file.display().to_string())?);
     }
     let (scenario, warnings) = Scenario::load_with_warnings(file)?;

@@ -42,7 +42,7 @@ Examples:
   dynamo trace hint.json --from 3 --faults 1    # what can still go wrong there?")]
 pub(crate) struct TraceArgs {
     /// The name of a built-in scenario, a scenario file, a trace file, or the id of a museum bug
-    #[arg(value_name = "SCENARIO", required_unless_present_any = ["n", "config"], conflicts_with_all = question::OF_A_NEW_CLUSTER)]
+    #[arg(value_name = "SCENARIO", required_unless_present_any = ["n", "config"])]
     scenario: Option<PathBuf>,
     #[command(flatten)]
     cluster: ClusterFlags,
@@ -143,6 +143,7 @@ pub(crate) fn run(mut args: TraceArgs) -> anyhow::Result<ExitCode> {
     let is_saved =
         args.scenario.as_deref().and_then(Path::extension).is_some_and(|name| name == "json");
     let found = if args.from.is_some() || is_saved {
+        question.refuse_members("a saved run")?;
         args.of_saved_run(&question, &mut finder)?
     } else {
         args.of_scenario(&question, &mut finder)?
@@ -220,7 +221,7 @@ impl TraceArgs {
         let Some(name) = &self.scenario else {
             return Ok((question.scenario()?.context("name a scenario")?, "the flags".into()));
         };
-        let mut scenario = super::explore::scenario_or_bug(name)?;
+        let mut scenario = super::explore::scenario_or_bug(name, question)?;
         question.with.apply(&mut scenario)?;
         self.bound.apply(&mut scenario)?;
         let has_own_goal =

@@ -1,8 +1,9 @@
 //! Reads and validates a simulation's setup file, and converts it to a configuration of the protocol core.
 
 use crate::file::demands::{Demand, demand_on};
-use crate::file::setup::{Choice, Contact, Event, Mix, Property, Simulation};
+use crate::file::setup::{Choice, Contact, Mix, Property, Simulation};
 use crate::file::setup::{MAX_CLIENTS, MAX_KEYS, MAX_MS, MAX_NODES, MAX_SKEW_MS};
+use crate::file::targets::Target;
 use anyhow::{Context as _, Result, bail, ensure};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::ids::NodeId;
@@ -12,6 +13,8 @@ use dynamo_protocol::versions::Versioning;
 use dynamo_server::cluster::ClusterTable;
 use std::fmt::Display;
 use std::path::Path;
+
+type Change<'a> = &'a dyn Fn(&mut Simulation) -> Result<()>;
 
 impl Simulation {
     /// Returns the default setup of a simulation. It has five nodes with N=3 and R=W=2, and all
@@ -25,20 +28,27 @@ impl Simulation {
     /// Parses and checks the text of a setup file.
     #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn parse(text: &str) -> Result<Simulation> {
-        Simulation::parse_file(Path::new("the simulation"), text)
+        Simulation::parse_file(Path::new("the simulation"), text, &|_| Ok(()))
     }
 
     /// Reads and checks a setup file.
     #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn read(path: &Path) -> Result<Simulation> {
-        Simulation::parse_file(path, &dynamo_latency::read(path)?)
+        Simulation::read_changed(path, &|_| Ok(()))
+    }
+
+    /// Reads a setup file, applies `change` to it, and checks the result.
+    #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
+    pub fn read_changed(path: &Path, change: Change<'_>) -> Result<Simulation> {
+        Simulation::parse_file(path, &dynamo_latency::read(path)?, change)
     }
 
     #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
-    fn parse_file(path: &Path, text: &str) -> Result<Simulation> {
+    fn parse_file(path: &Path, text: &str, change: Change<'_>) -> Result<Simulation> {
         let fits = |simulation: &Simulation| simulation.cluster.check(&simulation.members());
         let mut simulation = dynamo_server::file::parse(path, text, fits)?;
         simulation.folder = path.parent().unwrap_or(Path::new("")).into();
+        change(&mut simulation)?;
         simulation.check().with_context(|| path.display().to_string())?;
         Ok(simulation)
     }
@@ -66,10 +76,18 @@ impl Simulation {
         network.mbit.map_or(Ok(()), |mbit| within("network.mbit", mbit, 0.1, 1e6))?;
         for link in &network.links {
             within("a link's loss", link.loss, 0.0, 1.0)?;
-            if let Some(node) = link.from.iter().chain(&link.to).find(|node| **node >= self.nodes) {
-                bail!("a link names node {node}; the last one is {}", self.nodes - 1);
+            for target in link.from.iter().chain(&link.to) {
+                self.check_target("a link", target)?;
             }
         }
+        for zone in &load.zones {
+            self.check_target("load.zones", &Target::Zone(zone.clone()))?;
+        }
+        let lacks_zones = load.contact == Contact::Zone && load.zones.is_empty();
+        ensure!(
+            !lacks_zones,
+            "load.contact is \"zone\", but the clients have none; set load.zones"
+        );
         if let Some(rate) = load.rate {
             ensure!(rate > 0.0 && rate <= 1e6, "load.rate is {rate}; use up to 1000000 a second");
         }
@@ -130,7 +148,7 @@ impl Simulation {
         }
         within("one-way", faults.partitions.as_ref().map_or(0.0, |f| f.one_way), 0.0, 1.0)?;
         within("erase", faults.crashes.as_ref().map_or(0.0, |f| f.erase), 0.0, 1.0)?;
-        let slow = faults.events.iter().filter_map(|event| event.slow).map(|(_, ms)| ms);
+        let slow = faults.events.iter().filter_map(|event| event.slow.as_ref()).map(|(_, ms)| *ms);
         for ms in slow.chain(faults.slowness.as_ref().map(|f| f.extra_ms)) {
             within("the extra time of a slow node", ms, 0.0, 10_000.0)?;
         }
@@ -138,15 +156,14 @@ impl Simulation {
             let at_ms = event.at_ms;
             within("at-ms of an event", at_ms, 0.0, MAX_MS as f64)?;
             within("for-ms of an event", event.for_ms, 0.0, MAX_MS as f64)?;
-            let Some(named) = event.nodes() else {
+            let Some((_, targets)) = event.fault() else {
                 bail!(
                     "the event at {at_ms} ms must have exactly one of crash, erase, mute, deafen, \
                      split, clog and slow"
                 );
             };
-            if let Some(node) = named.iter().find(|node| **node >= self.nodes) {
-                let last = self.nodes - 1;
-                bail!("the event at {at_ms} ms names node {node}; the last one is {last}");
+            for target in &targets {
+                self.check_target(&format!("the event at {at_ms} ms"), target)?;
             }
         }
         Ok(())
@@ -181,25 +198,6 @@ impl Simulation {
             zone: zones.get(id as usize).cloned(),
             address: String::new(),
         }
-    }
-}
-
-impl Event {
-    /// Returns the nodes that this event's fault affects. Returns `None` unless the event specifies
-    /// exactly one fault.
-    fn nodes(&self) -> Option<Vec<u32>> {
-        let one = |node: &Option<u32>| node.map(|node| vec![node]);
-        let named = [
-            one(&self.crash),
-            one(&self.erase),
-            self.mute.clone(),
-            self.deafen.clone(),
-            self.split.clone(),
-            self.clog.map(|(from, to)| vec![from, to]),
-            self.slow.map(|(node, _)| vec![node]),
-        ];
-        let mut named = named.into_iter().flatten();
-        named.next().filter(|_| named.next().is_none())
     }
 }
 

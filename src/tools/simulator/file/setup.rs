@@ -3,6 +3,7 @@
 
 use crate::file::changes::Changes;
 use crate::file::steady::Steady;
+use crate::file::targets::Target;
 use dynamo_latency::Delay;
 pub use dynamo_latency::Latency;
 pub use dynamo_properties::Property;
@@ -123,10 +124,10 @@ pub struct Network {
 pub struct Link {
     /// The senders; all nodes if empty.
     #[serde(default)]
-    pub from: Vec<u32>,
+    pub from: Vec<Target>,
     /// The receivers; all nodes if empty.
     #[serde(default)]
-    pub to: Vec<u32>,
+    pub to: Vec<Target>,
     /// The latency of a message on these links.
     pub latency: Latency,
     /// The probability that a message is lost.
@@ -163,6 +164,10 @@ pub struct Machines {
 pub struct Load {
     /// Number of clients. Each has one request at a time.
     pub clients: u32,
+    /// The zones in which the clients live, in turn. A partition that cuts off all nodes of a zone
+    /// takes its clients along. Clients without a zone reach every running node.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub zones: Vec<String>,
     /// The total number of requests per second (open loop). Any free client sends the next request.
     /// If this is `None`, each client continues when its previous request is answered (closed
     /// loop).
@@ -207,6 +212,8 @@ pub enum Contact {
     Owner,
     /// The first node of the key's preference list.
     First,
+    /// A random node of the client's zone.
+    Zone,
     /// Always the node with this number.
     Node(u32),
 }
@@ -338,26 +345,26 @@ pub struct Event {
     pub for_ms: f64,
     /// This node crashes, and restarts when the fault ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub crash: Option<u32>,
+    pub crash: Option<Target>,
     /// This node crashes and loses its disk. It restarts when the fault ends. If all members have
     /// lost their disks, the simulated operator founds the cluster again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub erase: Option<u32>,
+    pub erase: Option<Target>,
     /// Messages from the listed nodes to all other nodes are lost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub mute: Option<Vec<u32>>,
+    pub mute: Option<Vec<Target>>,
     /// Messages to the listed nodes from all other nodes are lost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub deafen: Option<Vec<u32>>,
+    pub deafen: Option<Vec<Target>>,
     /// Messages between these nodes and the others are lost in both directions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub split: Option<Vec<u32>>,
+    pub split: Option<Vec<Target>>,
     /// A link, as (sender, receiver). Its messages are delayed until the fault ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub clog: Option<(u32, u32)>,
+    pub clog: Option<(Target, Target)>,
     /// A slow node, as (node, extra milliseconds for each input).
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub slow: Option<(u32, f64)>,
+    pub slow: Option<(Target, f64)>,
 }
 
 impl Faults {
@@ -399,6 +406,7 @@ impl Default for Load {
     fn default() -> Load {
         Load {
             clients: 5,
+            zones: Vec::new(),
             rate: None,
             think: Delay::Exponential { rate: 0.05 },
             batches: false,

@@ -3,6 +3,7 @@
 
 use crate::base::random::{exponential, pick, uniform};
 use crate::file::setup::{Crashes, Event, Faults, Simulation};
+use crate::file::targets::Target;
 use anyhow::Result;
 use dynamo_latency::Draws;
 use rand_xoshiro::Xoshiro256PlusPlus;
@@ -33,8 +34,9 @@ impl Lengths {
         if let (Some(partitions), Some(lasts)) = (partitions, &mut split_for) {
             for at_ms in times(setup, partitions.every_ms, random) {
                 let sides: Vec<bool> = (0..setup.nodes).map(|_| uniform(random) < 0.5).collect();
-                let far = (0..).zip(sides).filter(|(_, far)| *far).map(|(node, _)| node);
-                let far: Option<Vec<u32>> = Some(far.collect());
+                let far =
+                    (0..).zip(sides).filter(|(_, far)| *far).map(|(node, _)| Target::Node(node));
+                let far: Option<Vec<Target>> = Some(far.collect());
                 let event = Event::at(at_ms, lasts.next(random));
                 let is_one_way = uniform(random) < partitions.one_way;
                 let is_out = uniform(random) < 0.5;
@@ -47,13 +49,15 @@ impl Lengths {
         }
         if let (Some(clogs), Some(lasts)) = (clogs, &mut clogged_for) {
             for at_ms in times(setup, clogs.every_ms, random) {
-                let clog = Some(pair(setup.nodes, random));
+                let (from, to) = pair(setup.nodes, random);
+                let clog = Some((from.into(), to.into()));
                 plan.push(Event { clog, ..Event::at(at_ms, lasts.next(random)) });
             }
         }
         if let (Some(slowness), Some(lasts)) = (slowness, &mut slow_for) {
             for at_ms in times(setup, slowness.every_ms, random) {
-                let slow = Some((pick(random, setup.nodes as usize) as u32, slowness.extra_ms));
+                let node = pick(random, setup.nodes as usize) as u32;
+                let slow = Some((node.into(), slowness.extra_ms));
                 plan.push(Event { slow, ..Event::at(at_ms, lasts.next(random)) });
             }
         }
@@ -81,8 +85,8 @@ fn random_crashes(
         down.push((node, at_ms + for_ms));
         let event = Event::at(at_ms, for_ms);
         plan.push(match erases && losses < crashes.disk_losses {
-            true => Event { erase: Some(node), ..event },
-            false => Event { crash: Some(node), ..event },
+            true => Event { erase: Some(node.into()), ..event },
+            false => Event { crash: Some(node.into()), ..event },
         });
         losses += u32::from(erases);
     }

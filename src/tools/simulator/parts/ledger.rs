@@ -4,6 +4,7 @@
 use crate::base::queue::Time;
 use crate::parts::disk::Change;
 use crate::parts::versions::number_of;
+use dynamo_properties::history::Write;
 use dynamo_protocol::ids::{NodeId, RequestId};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,6 +16,8 @@ pub(crate) struct Ledger {
     pub(crate) hints: BTreeSet<HintName>,
     /// When the latest write of each key was acknowledged.
     pub(crate) acknowledged: Vec<Option<Time>>,
+    /// When each write was acknowledged, by its key and its number.
+    pub(crate) acknowledgements: BTreeMap<(u32, Write), Time>,
     /// For the gets that measure staleness: maps (get, node) to whether the node already had the
     /// new value when the get first reached it.
     pub(crate) fresh: BTreeMap<(RequestId, NodeId), bool>,
@@ -24,8 +27,14 @@ pub(crate) struct Ledger {
 
 impl Ledger {
     pub(crate) fn new(keys: u32) -> Ledger {
-        let (hints, fresh) = (BTreeSet::new(), BTreeMap::new());
-        Ledger { hints, acknowledged: vec![None; keys as usize], fresh, written: 0 }
+        let (hints, acknowledgements, fresh) = Default::default();
+        Ledger {
+            hints,
+            acknowledged: vec![None; keys as usize],
+            acknowledgements,
+            fresh,
+            written: 0,
+        }
     }
 
     /// Records a change on the disk of `node`. Returns false if the key's number is outside the
@@ -48,6 +57,13 @@ impl Ledger {
 
     pub(crate) fn hints_of(&self, key: u32) -> impl Iterator<Item = &HintName> {
         self.hints.range((key, 0, NodeId(0))..(key + 1, 0, NodeId(0)))
+    }
+
+    /// Returns when the first write of `key` after all of `returned` was acknowledged, if there is
+    /// such a write.
+    pub(crate) fn outdated_since(&self, key: u32, returned: &[Write]) -> Option<Time> {
+        let next = returned.iter().max().map_or(0, |newest| newest + 1);
+        self.acknowledgements.range((key, next)..(key + 1, 0)).next().map(|(_, time)| *time)
     }
 
     /// The keys that have an acknowledged write.

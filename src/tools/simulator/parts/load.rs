@@ -32,6 +32,8 @@ pub(crate) struct Load {
     keys: u32,
     contact: Contact,
     nodes: u32,
+    /// The nodes of each entry of `load.zones`.
+    zones: Vec<Vec<u32>>,
     think: Draws,
     /// The mean time between two requests, in milliseconds. `None` unless the load has a fixed rate
     /// (open loop).
@@ -78,6 +80,7 @@ impl Load {
             keys: load.keys,
             contact: load.contact,
             nodes: setup.nodes,
+            zones: load.zones.iter().map(|zone| setup.nodes_of_zone(zone)).collect(),
             think: Draws::new(load.think.delay(&setup.folder)?),
             gap: load.rate.map(|rate| 1000.0 / rate),
             probes: load.probes_ms.len(),
@@ -105,10 +108,30 @@ impl Load {
         }
     }
 
-    pub(crate) fn contact(&self, ring: &Ring, key: &Key, random: &mut Xoshiro256PlusPlus) -> u32 {
+    /// Returns the index of the zone of `client` in `load.zones`, or 0 if clients have no zones.
+    pub(crate) fn zone_of(&self, client: u32) -> usize {
+        client as usize % self.zones.len().max(1)
+    }
+
+    /// Returns the nodes in the zone of `client`; none if it has no zone.
+    pub(crate) fn neighbours_of(&self, client: u32) -> &[u32] {
+        self.zones.get(self.zone_of(client)).map_or(&[], Vec::as_slice)
+    }
+
+    pub(crate) fn contact(
+        &self,
+        client: u32,
+        ring: &Ring,
+        key: &Key,
+        random: &mut Xoshiro256PlusPlus,
+    ) -> u32 {
         let owners = || ring.preference_list(key);
         match self.contact {
             Contact::Random => pick(random, self.nodes as usize) as u32,
+            Contact::Zone => {
+                let neighbours = self.neighbours_of(client);
+                neighbours[pick(random, neighbours.len())]
+            }
             Contact::Node(node) => node.min(self.nodes - 1),
             Contact::First => owners().primaries()[0].0 as u32,
             Contact::Owner => {

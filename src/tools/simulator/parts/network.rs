@@ -3,7 +3,7 @@
 
 use crate::base::queue::Time;
 use crate::base::random::uniform;
-use crate::file::setup::{Link, Simulation};
+use crate::file::setup::Simulation;
 use crate::file::unsteady::{LinkBounds, LinkConditions};
 use crate::parts::bandwidth::Bandwidth;
 use crate::parts::places::Place;
@@ -16,7 +16,7 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 pub(crate) struct Network {
     /// The latency and loss of every link that is not listed in `others`.
     usual: Class,
-    others: Vec<(Link, Class)>,
+    others: Vec<(Ends, Class)>,
     duplicate: f64,
     /// The longest time that a message may take, in milliseconds.
     longest: f64,
@@ -34,6 +34,13 @@ pub(crate) struct Network {
     bandwidth: Option<Bandwidth>,
     /// The latency between a client and a node.
     client: Draws,
+}
+
+/// The senders and the receivers of some links. An empty list stands for all nodes.
+#[derive(Clone, Debug)]
+struct Ends {
+    from: Vec<u32>,
+    to: Vec<u32>,
 }
 
 #[derive(Clone, Debug)]
@@ -63,7 +70,8 @@ impl Network {
         };
         let mut others = Vec::new();
         for link in &network.links {
-            others.push((link.clone(), class(&link.latency, link.loss)?));
+            let ends = Ends { from: setup.nodes_in(&link.from), to: setup.nodes_in(&link.to) };
+            others.push((ends, class(&link.latency, link.loss)?));
         }
         Ok(Network {
             usual: class(&network.latency, network.loss)?,
@@ -114,7 +122,7 @@ impl Network {
         now: Time,
         random: &mut Xoshiro256PlusPlus,
     ) -> [Option<Time>; 2] {
-        let fits = |(ends, _): &&mut (Link, Class)| {
+        let fits = |(ends, _): &&mut (Ends, Class)| {
             let has = |nodes: &[u32], node| nodes.is_empty() || nodes.contains(&node);
             has(&ends.from, from) && has(&ends.to, to)
         };
@@ -153,8 +161,12 @@ impl Network {
         if is_lost { 0 } else { 1 + u8::from(is_duplicated) }
     }
 
-    pub(crate) fn is_cut(&self, from: u32, to: u32) -> bool {
-        self.cuts.iter().any(|cut| match (cut.far[from as usize], cut.far[to as usize]) {
+    /// Whether a partition drops the datagrams between two groups of nodes. A group is one node, or
+    /// a client's zone, which is on the far side if all its nodes are. An empty group is never cut off.
+    pub(crate) fn is_cut(&self, from: &[u32], to: &[u32]) -> bool {
+        let is_far = |cut: &Cut, group: &[u32]| group.iter().all(|node| cut.far[*node as usize]);
+        let mut cuts = self.cuts.iter().filter(|_| !from.is_empty() && !to.is_empty());
+        cuts.any(|cut| match (is_far(cut, from), is_far(cut, to)) {
             (true, false) => cut.out,
             (false, true) => cut.into,
             _ => false,

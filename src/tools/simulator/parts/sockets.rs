@@ -11,6 +11,10 @@ use std::net::SocketAddr;
 
 #[derive(Debug, Default)]
 pub(crate) struct Sockets {
+    /// The client whose call the library is working on.
+    pub(crate) caller: u32,
+    /// The client that has opened each socket.
+    pub(crate) owners: Vec<u32>,
     /// For each socket, the datagrams that have arrived, with their senders.
     inboxes: Vec<VecDeque<(SocketAddr, Vec<u8>)>>,
     /// The requests that have not been passed to the library yet, each with the number of its
@@ -35,6 +39,7 @@ pub struct SentDatagrams {
 impl Sockets {
     /// Opens a socket, and returns its number.
     pub(crate) fn open(&mut self) -> u32 {
+        self.owners.push(self.caller);
         self.inboxes.push(VecDeque::new());
         self.inboxes.len() as u32 - 1
     }

@@ -2,6 +2,7 @@
 
 use crate::file::setup::Property;
 use crate::pbs::Histogram;
+use crate::results::service::Service;
 use dynamo_transport::traffic::BYTES;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -24,6 +25,9 @@ pub struct Outcome {
     /// The time from when the clients stopped until the replicas converged, in simulated
     /// milliseconds. Each run adds one value.
     pub settled_ms: Histogram,
+    /// What the clients saw in each phase, including their failed requests.
+    #[serde(default)]
+    pub service: Service,
     /// Latency of answered gets, in milliseconds.
     pub get_ms: Histogram,
     /// Latency of answered puts, in milliseconds.
@@ -186,6 +190,11 @@ impl Outcome {
 
     /// Adds the results of other runs.
     pub fn merge(&mut self, other: &Outcome) {
+        if self.runs == 0 {
+            self.service = other.service.clone();
+        } else if other.runs > 0 {
+            self.service.add(&other.service);
+        }
         self.runs += other.runs;
         self.events += other.events;
         self.packets += other.packets;

@@ -37,7 +37,7 @@ fn repair_fills_a_narrow_link_and_sends_each_object_once() {
     // was down has the higher id, or the lower id.
     for (down, contact) in [(2, 0), (0, 2)] {
         let mut setup = setup("narrow.toml");
-        setup.faults.events[0].crash = Some(down);
+        setup.faults.events[0].crash = Some(dynamo_simulator::Target::Node(down));
         setup.load.contact = dynamo_simulator::Contact::Node(contact);
         catches_up(&setup);
     }

@@ -5,6 +5,7 @@ mod copies;
 mod library;
 mod links;
 mod mutation;
+mod outages;
 mod pbs;
 mod refinement;
 mod restores;

@@ -5,6 +5,7 @@
 use crate::parts::clients::{Asks, Waiting};
 use crate::parts::load::Task;
 use crate::parts::versions::{Version, name_of};
+use crate::results::service::Sample;
 use crate::world::{Happening, World};
 use dynamo_properties::history::{Begun, Write};
 use dynamo_protocol::ids::{NodeId, RequestId};
@@ -74,7 +75,8 @@ impl World {
         let waiting = Waiting { id, key, task, called, acknowledged, asks };
         self.clients.all[client as usize].waiting = Some(waiting);
         let name = name_of(key);
-        let node = self.workload.load.contact(&self.layouts.ring, &name, &mut self.random.load);
+        let node =
+            self.workload.load.contact(client, &self.layouts.ring, &name, &mut self.random.load);
         let request = Request {
             id,
             key: name,
@@ -120,6 +122,8 @@ impl World {
                     self.merge_all(waiting.key);
                 }
                 self.ledger.acknowledged[waiting.key as usize] = Some(self.now);
+                self.ledger.acknowledgements.insert((waiting.key, *write), self.now);
+                self.outcome.service.record(&self.sample(client, &waiting));
             }
             (Asks::Get(begun), Answer::Found { siblings, context, replicas }) => {
                 let returned =
@@ -133,6 +137,7 @@ impl World {
                 self.has_read(client, &waiting, begun, returned, context, &replicas);
             }
             (asks, answer) => {
+                self.record_failure(client, &waiting);
                 let maybe_applied = matches!(asks, Asks::Put(_))
                     && PutResult::of(&answer) == PutResult::MaybeApplied;
                 let is_lost = matches!(answer, Answer::TimedOut | Answer::OtherSession { .. });
@@ -201,12 +206,33 @@ impl World {
         memory.own = own;
         memory.read_own.extend(covered);
         memory.context = Some((context, returned.clone()));
+        let outdated = self.ledger.outdated_since(key, &returned);
         memory.read = returned;
+        // A get can also miss a write that is older than the newest one that it has returned.
+        let since = outdated.filter(|since| *since <= waiting.called).or(waiting.acknowledged);
+        let stale_ms = since.filter(|_| !is_regular).map(|since| waiting.called.ms() - since.ms());
+        self.outcome.service.record(&Sample { stale_ms, ..self.sample(client, waiting) });
+    }
+
+    /// Describes the request of `client` that has just succeeded.
+    fn sample(&self, client: u32, waiting: &Waiting) -> Sample {
+        Sample {
+            at_ms: waiting.called.ms() - self.load_began.ms(),
+            zone: self.workload.load.zone_of(client),
+            is_get: matches!(waiting.asks, Asks::Get(_)),
+            latency_ms: Some(self.now.ms() - waiting.called.ms()),
+            stale_ms: None,
+        }
+    }
+
+    fn record_failure(&mut self, client: u32, waiting: &Waiting) {
+        self.outcome.service.record(&Sample { latency_ms: None, ..self.sample(client, waiting) });
     }
 
     /// Abandons a request that has timed out. Its client continues with a new session.
     pub(crate) fn give_up(&mut self, id: RequestId) {
-        if let Some((client, _)) = self.clients.finish(id, "given-up", self.now) {
+        if let Some((client, waiting)) = self.clients.finish(id, "given-up", self.now) {
+            self.record_failure(client, &waiting);
             self.counters.count("given-up");
             self.clients.begin_session(client);
             self.go_on(client);
@@ -235,7 +261,7 @@ impl World {
     }
 
     /// Starts the next request of a load with a fixed rate (open loop), and schedules the following
-    /// one. The request is dropped if all clients are busy.
+    /// one. The request fails if all clients are busy.
     pub(crate) fn arrive(&mut self) {
         let Some(gap) = self.workload.load.gap(&mut self.random.load).filter(|_| self.has_load())
         else {
@@ -244,8 +270,22 @@ impl World {
         self.queue.push(self.now.after_ms(gap), Happening::Arrive);
         match self.clients.idle.pop() {
             Some(client) => self.begin(client),
-            None => self.counters.count("no-free-client"),
+            None => self.drop_request(),
         }
+    }
+
+    /// Counts a request that has found no free client as failed. The zones take turns in having it.
+    fn drop_request(&mut self) {
+        let turn = self.counters.get("no-free-client") as u32;
+        self.counters.count("no-free-client");
+        let task = self.workload.load.task(&mut self.random.dropped);
+        self.outcome.service.record(&Sample {
+            at_ms: self.now.ms() - self.load_began.ms(),
+            zone: self.workload.load.zone_of(turn),
+            is_get: matches!(task, Task::Get | Task::Update),
+            latency_ms: None,
+            stale_ms: None,
+        });
     }
 }
 

@@ -31,8 +31,22 @@ impl World {
         id
     }
 
-    /// Delivers a datagram to a simulated client.
+    /// Returns the nodes in the zone of the client that owns `socket`; none if it has no zone.
+    pub(crate) fn neighbours_of(&self, socket: u32) -> &[u32] {
+        let owner = match &self.sockets {
+            Some(sockets) => sockets.owners.get(socket as usize).copied(),
+            None => Some(socket).filter(|socket| *socket != NO_CLIENT),
+        };
+        owner.map_or(&[], |client| self.workload.load.neighbours_of(client))
+    }
+
+    /// Delivers a datagram to a simulated client, unless a partition separates it from the sender.
     pub(crate) fn arrive_at_client(&mut self, client: u32, from: SocketAddr, datagram: &[u8]) {
+        if let Place::Node(sender) = Place::of(from)
+            && self.network.is_cut(&[sender], self.neighbours_of(client))
+        {
+            return self.counters.count("packets-to-nowhere");
+        }
         if let Some(sockets) = &mut self.sockets
             && client != NO_CLIENT
         {

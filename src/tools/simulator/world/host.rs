@@ -158,8 +158,10 @@ impl World {
     pub(crate) fn arrive_at(&mut self, place: u32, from: SocketAddr, datagram: Vec<u8>) {
         let node = self.places.resident(place);
         let (is_cut, lost) = match Place::of(from) {
-            Place::Node(sender) => (self.network.is_cut(sender, place), "packets-to-nowhere"),
-            Place::Client(_) => (false, "requests-to-the-dead"),
+            Place::Node(sender) => (self.network.is_cut(&[sender], &[place]), "packets-to-nowhere"),
+            Place::Client(socket) => {
+                (self.network.is_cut(self.neighbours_of(socket), &[place]), "requests-to-the-dead")
+            }
         };
         let host = &mut self.hosts[node as usize];
         if !host.is_up() || is_cut || host.inbox.len() >= MAX_WAITING {

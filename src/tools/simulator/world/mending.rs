@@ -22,47 +22,57 @@ impl World {
         if self.has_ended {
             return;
         }
-        let event = self.plan[index].clone();
-        let far =
-            |nodes: &[u32]| (0..self.hosts.len() as u32).map(|n| nodes.contains(&n)).collect();
-        let kind = if let Some(node) = event.crash {
+        let (event, setup) = (self.plan[index].clone(), self.setup.clone());
+        for node in setup.nodes_in(&event.crash) {
             self.crash(node, false);
-            FaultKind::Crash
-        } else if let Some(node) = event.erase {
+            self.counters.count(FaultKind::Crash.counter());
+        }
+        for node in setup.nodes_in(&event.erase) {
             self.crash(node, true);
-            FaultKind::DiskLoss
-        } else if let Some(link) = event.clog {
-            self.network.clog(link, self.now, self.now.after_ms(event.for_ms));
-            FaultKind::Clog
-        } else if let Some((node, extra_ms)) = event.slow {
-            self.hosts[node as usize].slowness += extra_ms;
-            FaultKind::SlowNode
-        } else if let Some(nodes) = &event.split {
-            self.network.cut(index, far(nodes), true, true);
-            FaultKind::Partition
-        } else {
-            let (is_mute, is_deaf) = (event.mute.is_some(), event.deafen.is_some());
-            let nodes = event.mute.or(event.deafen).unwrap_or_default();
-            self.network.cut(index, far(&nodes), is_mute, is_deaf);
-            FaultKind::OneWayPartition
-        };
-        self.counters.count(kind.counter());
+            self.counters.count(FaultKind::DiskLoss.counter());
+        }
+        if let Some((senders, receivers)) = &event.clog {
+            for from in setup.nodes_in([senders]) {
+                for to in setup.nodes_in([receivers]) {
+                    self.network.clog((from, to), self.now, self.now.after_ms(event.for_ms));
+                }
+            }
+            self.counters.count(FaultKind::Clog.counter());
+        }
+        if let Some((target, extra_ms)) = &event.slow {
+            for node in setup.nodes_in([target]) {
+                self.hosts[node as usize].slowness += extra_ms;
+                self.counters.count(FaultKind::SlowNode.counter());
+            }
+        }
+        if let Some(targets) =
+            event.split.as_ref().or(event.mute.as_ref()).or(event.deafen.as_ref())
+        {
+            let nodes = setup.nodes_in(targets);
+            let far = (0..self.hosts.len() as u32).map(|node| nodes.contains(&node)).collect();
+            self.network.cut(index, far, event.deafen.is_none(), event.mute.is_none());
+            let is_both_ways = event.split.is_some();
+            let kind = if is_both_ways { FaultKind::Partition } else { FaultKind::OneWayPartition };
+            self.counters.count(kind.counter());
+        }
     }
 
     pub(crate) fn end_fault(&mut self, index: usize) {
         if self.has_ended {
             return;
         }
-        let event = &self.plan[index];
-        if let Some(node) = event.crash.or(event.erase) {
+        let event = self.plan[index].clone();
+        for node in self.setup.nodes_in(event.crash.iter().chain(&event.erase)) {
             if self.hosts[node as usize].recovers() {
                 self.restart(node);
             }
-        } else if let Some((node, extra_ms)) = event.slow {
-            self.hosts[node as usize].slowness -= extra_ms;
-        } else {
-            self.network.heal(index);
         }
+        if let Some((target, extra_ms)) = &event.slow {
+            for node in self.setup.nodes_in([target]) {
+                self.hosts[node as usize].slowness -= extra_ms;
+            }
+        }
+        self.network.heal(index);
     }
 
     /// Ends all faults permanently, and restarts the nodes that have crashed.

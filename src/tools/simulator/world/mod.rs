@@ -41,6 +41,7 @@ use crate::parts::timings::Timings;
 use crate::parts::workload::Workload;
 use crate::results::outcome::Outcome;
 use crate::results::refinement::Deviation;
+use crate::results::service::Service;
 use crate::world::host::Host;
 use crate::world::operator::Operator;
 use anyhow::Result;
@@ -82,6 +83,8 @@ pub(crate) struct World {
     pub(crate) queue: Queue<Happening>,
     /// All faults that are scheduled for this run.
     pub(crate) plan: Vec<Event>,
+    /// When the clients began, after the cluster had grown to its size.
+    pub(crate) load_began: Time,
     /// Whether the first phase of the run, with the client load and the faults, has ended.
     pub(crate) has_ended: bool,
 
@@ -117,6 +120,8 @@ pub(crate) struct Randoms {
     pub(crate) network: Xoshiro256PlusPlus,
     pub(crate) nodes: Xoshiro256PlusPlus,
     pub(crate) changes: Xoshiro256PlusPlus,
+    /// Draws the kind of each request that finds no free client.
+    pub(crate) dropped: Xoshiro256PlusPlus,
 }
 
 /// An event in the simulator's queue.
@@ -208,9 +213,9 @@ impl World {
 
     pub(crate) fn refining(prepared: &Prepared, seed: u64, steps: u64) -> World {
         let Prepared { setup, config, .. } = prepared;
-        let [for_load, for_network, nodes, changes] =
-            [0, 1, 2, 4].map(|purpose| stream(seed, purpose));
-        let random = Randoms { load: for_load, network: for_network, nodes, changes };
+        let [for_load, for_network, nodes, changes, dropped] =
+            [0, 1, 2, 4, 5].map(|purpose| stream(seed, purpose));
+        let random = Randoms { load: for_load, network: for_network, nodes, changes, dropped };
         // The proved model describes only the shipped protocol.
         let steps = if setup.protocol.name().is_some() { 0 } else { steps };
         let is_register = config.versioning() == Versioning::LastWriterWins;
@@ -221,6 +226,7 @@ impl World {
             now: Time::default(),
             queue: Queue::default(),
             plan: prepared.plan(seed),
+            load_began: Time::default(),
             has_ended: false,
             hosts: Vec::new(),
             incarnations: 0,
@@ -236,7 +242,7 @@ impl World {
             ledger: Ledger::new(setup.load.keys),
             judge: Judge::new(setup.load.keys, is_register),
             refiner: Refiner::new(seed, steps),
-            outcome: Outcome::default(),
+            outcome: Outcome { service: Service::new(setup), ..Outcome::default() },
             counters: Counters::default(),
         };
         world.found();
@@ -248,6 +254,7 @@ impl World {
         self.write_addresses();
         (0..setup.nodes).for_each(|node| self.bootstrap(node));
         self.grow();
+        self.load_began = self.now;
         for (index, event) in self.plan.iter().enumerate() {
             let (begin, length) = (self.now.after_ms(event.at_ms), event.for_ms);
             self.queue.push(begin, Happening::FaultBegins { event: index });

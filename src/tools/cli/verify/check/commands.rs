@@ -80,7 +80,7 @@ fn replacing(mut flags: Vec<&str>, options: &str) -> String {
 fn changes(args: &CheckArgs) -> String {
     let delays = args.question.bound.delays.map_or(String::new(), |it| format!(" --delays {it}"));
     let encoding = if args.search.has_actors() { " --encoding actor" } else { "" };
-    format!("{encoding}{}{delays}", args.question.with.words())
+    format!("{}{encoding}{}{delays}", args.question.member_flag(), args.question.with.words())
 }
 
 /// Returns a command line that prints the run behind the verdict `one`, such as its counterexample.

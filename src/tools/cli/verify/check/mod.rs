@@ -78,7 +78,7 @@ Examples:
 pub(crate) struct CheckArgs {
     /// The scenarios to check: files, folders, or built-in scenarios and topics, given as NAME or
     /// TOPIC/NAME [default: the whole suite]
-    #[arg(value_name = "SCENARIO", conflicts_with_all = question::OF_A_NEW_CLUSTER)]
+    #[arg(value_name = "SCENARIO")]
     paths: Vec<PathBuf>,
     /// List the topics of the suite, or the scenarios of one. A pipe gets all scenarios
     #[arg(long, value_name = "TOPIC", exclusive = true)]
@@ -382,7 +382,9 @@ impl CheckArgs {
     }
 
     pub(super) fn scenarios(&self) -> anyhow::Result<Vec<Named>> {
-        if let Some(scenario) = self.question.scenario()? {
+        if self.paths.is_empty()
+            && let Some(scenario) = self.question.scenario()?
+        {
             let name = scenario.title.clone();
             return Ok(vec![Named { name, file: None, scenario }]);
         }
@@ -393,7 +395,7 @@ impl CheckArgs {
             let files = scenarios::files(path)?;
             let is_named = files.len() == 1;
             for file in files {
-                let mut scenario = scenarios::load(&file)?;
+                let mut scenario = self.question.load(&file)?;
                 if is_named || self.all || scenario.tier == Tier::Default {
                     let name = Scenario::name_of(&file);
                     self.question.narrow(&mut scenario).with_context(|| name.clone())?;

@@ -6,21 +6,18 @@ use crate::verify::members::{Members, ZonesArg};
 use crate::verify::scenarios;
 use clap::Args;
 use dynamo_models::scenario::{Choice, Fault, Faults, MAX_NODES, Problem, Property, Scenario};
-use dynamo_models::scenario::{StandardScenario, refit, select_properties};
+use dynamo_models::scenario::{StandardScenario, refit, select_properties, zone_names};
 use dynamo_protocol::ring::Member;
-use dynamo_protocol::settings::Settings;
+use dynamo_protocol::settings::{SETTINGS, Settings};
 use dynamo_udp::config::NodeConfig;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
-
-/// The flags that only describe a new cluster. They cannot be combined with the name of a scenario.
-pub(in crate::verify) const OF_A_NEW_CLUSTER: [&str; 2] = ["config", "zones"];
 
 /// Command-line flags that describe a cluster.
 #[derive(Args, Default)]
 #[group(skip)]
 pub(in crate::verify) struct ClusterFlags {
-    /// Check the settings of this node configuration file. Other flags override them
+    /// Check the settings, nodes and zones of this node configuration file. Other flags override them
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     #[command(flatten)]
@@ -108,6 +105,56 @@ impl Question {
             choices.push(faults.text.parse()?);
         }
         self.with.begin_with(choices);
+        Ok(())
+    }
+
+    /// Returns the keys of `[cluster]` with which `--config` or `--zones` replaces those of a
+    /// scenario. Returns `None` if neither flag is given.
+    fn replacement(&self) -> anyhow::Result<Option<toml::Table>> {
+        let file = self.flags.config.as_deref();
+        let Some(members) = self.flags.zones.members(file)? else { return Ok(None) };
+        let mut table = match file {
+            Some(file) => toml::Table::try_from(NodeConfig::read(file)?.cluster.settings)?,
+            None => toml::Table::new(),
+        };
+        table.insert("nodes".into(), (members.all.len() as i64).into());
+        if members.has_zones() {
+            table.insert("zones".into(), zone_names(&members.all).into());
+        }
+        Ok(Some(table))
+    }
+
+    /// Loads the scenario in `file`, on the cluster of `--config` or `--zones` if one is given.
+    pub(in crate::verify) fn load(&self, file: &Path) -> anyhow::Result<Scenario> {
+        let Some(replacement) = self.replacement()? else { return scenarios::load(file) };
+        // The scenario is parsed with the new cluster, because its other tables may name zones.
+        let mut root: toml::Table = match scenarios::text(file)?.parse() {
+            Ok(root) => root,
+            Err(error) => return scenarios::load(file).and(Err(error.into())),
+        };
+        let own = root.remove("cluster").and_then(|cluster| cluster.try_into().ok());
+        let mut cluster: toml::Table = own.unwrap_or_default();
+        cluster.retain(|key, _| {
+            let is_replaced = self.has_config() && SETTINGS.iter().any(|known| known.key == key);
+            !is_replaced && key != "zones" && key != "weights"
+        });
+        cluster.extend(replacement);
+        root.insert("cluster".into(), cluster.into());
+        Scenario::parse(&root.to_string(), "").map_err(|error| {
+            let (file, flag) = (file.display(), self.member_flag());
+            anyhow::anyhow!("{file} with{flag}: {}", Problem::new(error.message, error.help))
+        })
+    }
+
+    /// Returns `--config` or `--zones` with its value, after a space; empty if neither is given.
+    pub(in crate::verify) fn member_flag(&self) -> String {
+        self.flags.zones.flag(self.flags.config.as_deref())
+    }
+
+    /// Fails if `--config` or `--zones` is given for `what`, which has its own cluster.
+    pub(in crate::verify) fn refuse_members(&self, what: &str) -> anyhow::Result<()> {
+        let flag = self.member_flag();
+        anyhow::ensure!(flag.is_empty(), "{what} has its own cluster; remove{flag}");
         Ok(())
     }
 

@@ -35,7 +35,9 @@ impl StuckSetup {
         args: &CheckArgs,
         named: &Named,
     ) -> Option<StuckSetup> {
-        let is_unchanged = is_built_in(named) && args.question.with.is_empty();
+        let is_unchanged = is_built_in(named)
+            && args.question.with.is_empty()
+            && args.question.member_flag().is_empty();
         let is_of_setup = matches!(error, CheckError::Model(ModelError::Setup(_)));
         if !is_of_setup || !is_unchanged || args.is_for_another_verb {
             return None;

@@ -1,6 +1,7 @@
 //! `dynamo promises`: shows which guarantees a cluster gives its clients.
 
 mod every;
+mod gate;
 mod label;
 mod levels;
 mod like;
@@ -35,6 +36,7 @@ use dynamo_protocol::settings::Settings;
 use dynamo_simulator::Shard;
 use dynamo_udp::config::NodeConfig;
 use every::Every;
+use gate::{Gate, Requirement};
 use label::labelled;
 use levels::{Levels, OwnerFlags};
 use like::Like;
@@ -51,11 +53,12 @@ use zones::Zones;
 /// come from a proof (`dynamo prove`).
 #[derive(Args)]
 #[command(after_help = "\
-Exit codes: 0 every promise has an answer, 2 a limit or Ctrl-C came first, 64 bad usage or input.
+Exit codes: 0 every promise has an answer and each required one is kept, 1 a required promise is not kept, 2 a limit or Ctrl-C came first, 64 bad usage or input.
 
 Examples:
   dynamo promises --n 3 --quorum strict --zones a,a,b,b,c,c
   dynamo promises --n 3 --r 2 --w 2 --show regular
+  dynamo promises --config node.toml --require no-lost-write,regular,zone-writes
   dynamo promises --like cassandra-quorum")]
 pub(crate) struct PromisesArgs {
     /// Take the settings from a node's configuration file. Other flags override them
@@ -81,6 +84,11 @@ pub(crate) struct PromisesArgs {
     /// concurrent-writes, read-your-writes, regular, monotonic-reads, linearizable or converges
     #[arg(long, value_name = "PROMISE", conflicts_with = "json")]
     show: Option<Promise>,
+    /// Decide only these guarantees, and fail unless each one holds without conditions. The names are
+    /// those of --show, and zone-durable, zone-writes and zone-reads
+    #[arg(long, value_name = "PROMISE,...", value_delimiter = ',', value_parser = gate::requirement,
+        conflicts_with_all = ["show", "every"])]
+    require: Vec<Requirement>,
     /// Time limit for deciding one guarantee, such as 30s, 5m or 1h
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = duration)]
     timeout: Duration,
@@ -101,7 +109,7 @@ pub(crate) struct PromisesArgs {
     /// `dynamo merge` combines their --json output
     #[arg(long, value_name = "I/N", requires = "every")]
     shard: Option<Shard>,
-    /// Also print the basis and the limits of each answer
+    /// Also print the basis and the limits of each answer, and the answers on local-quorum and each-quorum
     #[arg(long)]
     verbose: bool,
     /// Print a JSON object instead of sentences. With --every, print one object for each row
@@ -126,15 +134,13 @@ pub(crate) fn run(mut args: PromisesArgs) -> anyhow::Result<ExitCode> {
     }
     let name = |it: &Cluster| format!("{} {} {}", flags(it), args.faults, args.search);
     let mine = shards::share(clusters, args.shard, name);
-    let (mut rows, mut is_whole) = (Vec::new(), true);
+    let (mut rows, mut is_whole, mut is_broken) = (Vec::new(), true, false);
     for (part, cluster) in &mine {
-        let (mut row, is_answered) = args.ask(cluster)?;
-        is_whole &= is_answered;
+        let (mut row, outcome) = args.ask(cluster)?;
+        is_whole &= outcome != Outcome::Inconclusive;
+        is_broken |= outcome == Outcome::Different;
         if let Some(part) = part {
-            part.mark(
-                &mut row,
-                if is_answered { Outcome::AsExpected } else { Outcome::Inconclusive },
-            );
+            part.mark(&mut row, outcome);
         }
         if args.json {
             say(format_args!("{row}\n"))?;
@@ -147,7 +153,7 @@ pub(crate) fn run(mut args: PromisesArgs) -> anyhow::Result<ExitCode> {
     if !args.json && !args.every.is_empty() && !rows.is_empty() {
         say(table(&rows))?;
     }
-    Ok(judged(false, is_whole && rows.len() == mine.len()))
+    Ok(judged(is_broken, is_whole && rows.len() == mine.len()))
 }
 
 /// Returns the cluster to check for these settings. By default it has N nodes. With sloppy quorums
@@ -163,22 +169,26 @@ fn cluster(settings: Settings, nodes: Option<u8>) -> anyhow::Result<Cluster> {
 }
 
 impl PromisesArgs {
-    /// Decides every guarantee for `cluster`. Returns the answers as JSON, and whether all are
-    /// conclusive. Also prints them as sentences, unless `--json` or `--every` was given.
-    fn ask(&self, cluster: &Cluster) -> anyhow::Result<(serde_json::Value, bool)> {
+    /// Decides every guarantee for `cluster`. Returns the answers as JSON, and the outcome for
+    /// the exit code. Also prints them as sentences, unless `--json` or `--every` was given.
+    fn ask(&self, cluster: &Cluster) -> anyhow::Result<(serde_json::Value, Outcome)> {
         let has_sentences = !self.json && self.every.is_empty();
         let members = self.zones.members(self.config.as_deref())?;
         let zones = Zones::of(members.as_ref(), &self.as_asked(cluster))?;
-        let levels = Levels::of(&self.owners, members, cluster)?;
+        let levels =
+            Levels::of(&self.owners, members.filter(|_| self.verbose || self.json), cluster)?;
         if has_sentences {
             say(self.head(cluster))?;
         }
         let is_known = |it: &&Promise| !self.search && is_settled(cluster, **it, self.faults);
+        let is_asked = |promise: &&Promise| {
+            self.require.is_empty() || self.require.contains(&Requirement::Promise(**promise))
+        };
         let (known, mut open): (Vec<Promise>, Vec<Promise>) =
-            Promise::ALL.iter().partition(is_known);
-        // Search for the guarantees about reads first, because their counterexamples are found
-        // quickly.
-        open.sort_by_key(|promise| !promise.is_about_reads());
+            Promise::ALL.iter().filter(is_asked).partition(is_known);
+        // The faults that lose a write often break the other guarantees too, so search for them
+        // first. Counterexamples to the guarantees about reads are found quickly, so they come next.
+        open.sort_by_key(|promise| (*promise != Promise::NoLostWrite, !promise.is_about_reads()));
         let meters = Meters::new(Promise::ALL.len());
         let (mut answers, mut last): (Vec<Answer>, _) = (Vec::new(), None);
         // Searches are slow, so print the known answers first. Then print each further answer when
@@ -191,7 +201,7 @@ impl PromisesArgs {
                 let is_lost =
                     |it: &Answer| it.promise == Promise::NoLostWrite && it.holds() == Some(false);
                 if promise != Promise::DurableF || !answers.iter().any(is_lost) {
-                    answers.push(self.answer(cluster, promise, &meters)?);
+                    answers.push(self.answer(cluster, promise, &answers, &meters)?);
                 }
             }
             if has_sentences {
@@ -211,8 +221,9 @@ impl PromisesArgs {
                     labelled(*holds, "A deleted value stays deleted.", sentence)
                 ))?;
             }
-            let flags =
+            let settings =
                 self.config.as_ref().map_or(zones::flags(cluster), |_| self.settings.words());
+            let flags = self.zones.flag(self.config.as_deref()) + &settings;
             say_findings(&(zones.text(&flags) + &levels.text()))?;
             let end = match self.verbose {
                 true => limits::whole(cluster, self.faults, &self.bounds()),
@@ -226,17 +237,26 @@ impl PromisesArgs {
         if let Some((holds, sentence)) = deletes {
             json["deletes-stay"] = json!({ "holds": holds, "sentence": sentence });
         }
-        Ok((json, answers.iter().all(|it| it.broken_by.is_some())))
+        let gate = Gate::of(&self.require, &answers, &zones.answers);
+        if !self.require.is_empty() {
+            json["required"] = gate.json();
+            if has_sentences {
+                say(format_args!("\n{}\n", paragraph("", &gate.sentence())))?;
+            }
+        }
+        let outcome = if !gate.broken.is_empty() {
+            Outcome::Different
+        } else if answers.iter().any(|answer| answer.broken_by.is_none()) {
+            Outcome::Inconclusive
+        } else {
+            Outcome::AsExpected
+        };
+        Ok((json, outcome))
     }
 
-    /// Returns the heading, which describes the cluster. If the user did not choose a kind of
-    /// quorum, a second line says that sloppy quorums are assumed.
+    /// Returns the heading, which describes the cluster.
     fn head(&self, cluster: &Cluster) -> String {
-        let is_chosen = self.settings.keys().any(|key| key == "quorum")
-            || self.config.is_some()
-            || self.like.is_some();
-        let assumed = "This assumes sloppy quorums, as on a node. `dynamo check --n` assumes --quorum strict.\n";
-        format!("{}\n{}", title(&self.as_asked(cluster)), if is_chosen { "" } else { assumed })
+        format!("{}\n", title(&self.as_asked(cluster)))
     }
 
     /// Adjusts `cluster` so that the model behaves like the database that `--like` names. Call it
@@ -304,6 +324,7 @@ impl PromisesArgs {
         &self,
         cluster: &Cluster,
         promise: Promise,
+        earlier: &[Answer],
         meters: &Meters,
     ) -> anyhow::Result<Answer> {
         let meter = meters.start(promise.name());
@@ -313,9 +334,12 @@ impl PromisesArgs {
         };
         let (most, limits) = (self.faults, self.limits());
         let has = |other: &Cluster| self.like.is_none_or(|like| like.can_change(cluster, other));
-        let answer = match self.search {
-            true => Answer::searched(cluster, promise, most, limits, &mut report)?,
-            false => Answer::find_among(&has, cluster, promise, most, limits, &mut report)?,
+        let answer = if self.search {
+            Answer::searched(cluster, promise, most, limits, &mut report)?
+        } else if let Some(answer) = Answer::like(earlier, promise, limits, &mut report)? {
+            answer
+        } else {
+            Answer::find_among(&has, cluster, promise, most, limits, &mut report)?
         };
         meter.finish();
         Ok(if self.as_asked(cluster) == *cluster { answer } else { without_forwarding(answer) })
@@ -324,7 +348,7 @@ impl PromisesArgs {
     /// Prints a run in which the promise breaks, step by step.
     fn tell_run(&self, cluster: &Cluster, promise: Promise) -> anyhow::Result<ExitCode> {
         let meters = Meters::new(1);
-        let answer = self.answer(cluster, promise, &meters)?;
+        let answer = self.answer(cluster, promise, &[], &meters)?;
         let faults = answer.broken_by.as_ref().and_then(|ways| ways.first().copied());
         let Some(faults) = faults else {
             let none = match answer.holds() {

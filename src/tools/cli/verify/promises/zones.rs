@@ -13,10 +13,7 @@ use serde_json::Value;
 /// The guarantees that concern the loss of a whole zone. Empty if the nodes have no zones.
 #[derive(Default)]
 pub(super) struct Zones {
-    /// The flag that describes the members (`--config` or `--zones`) with its value, for suggested
-    /// commands.
-    flag: String,
-    answers: Vec<ZoneAnswer>,
+    pub(super) answers: Vec<ZoneAnswer>,
     /// A note to print if the `--config` file has too few or too many nodes for the cluster that
     /// the user asks about.
     note: Option<String>,
@@ -27,18 +24,17 @@ impl Zones {
         let Some(members) = members.filter(|it| it.has_zones()) else {
             return Ok(Zones::default());
         };
-        let (file, flag, count) = (&members.source, members.flag.clone(), members.all.len());
+        let (file, count) = (&members.source, members.all.len());
         if count < cluster.n.into() {
             let note = format!("There is no answer about zones: {file} has only {count} nodes.");
-            return Ok(Zones { flag, answers: Vec::new(), note: Some(note) });
+            return Ok(Zones { answers: Vec::new(), note: Some(note) });
         }
         let note = (count.min(u8::MAX.into()) != usize::from(cluster.nodes))
             .then(|| format!("The answers about zones are for the {count} nodes of {file}."));
-        Ok(Zones { flag, answers: answers(cluster, &cluster.layout(members.all.clone())?), note })
+        Ok(Zones { answers: answers(cluster, &cluster.layout(members.all.clone())?), note })
     }
 
-    /// Formats the answers about zones. `flags` contains the command-line settings that override
-    /// the configuration file. The suggested commands must repeat them.
+    /// Formats the answers about zones. `flags` describes the cluster in the suggested commands.
     pub(super) fn text(&self, flags: &str) -> String {
         let answer = |answer: &ZoneAnswer| {
             let head = labelled(
@@ -49,8 +45,8 @@ impl Zones {
             let text = match answer.broken_by {
                 None => format!("\n{head}"),
                 Some(_) => format!(
-                    "\n{head}     See how:    dynamo check {}{flags} --property {}\n",
-                    self.flag, answer.property
+                    "\n{head}     See how:    dynamo check{flags} --property {}\n",
+                    answer.property
                 ),
             };
             text + "     Basis:      by rule, from the replicas in each zone of this ring\n"
@@ -69,8 +65,7 @@ impl Zones {
     }
 }
 
-/// Formats `settings` as flags for a suggested `dynamo check`. It always includes `--quorum` and
-/// `--anti-entropy`, because `dynamo check` has different defaults for them.
+/// Formats `settings` as flags for a suggested `dynamo check`.
 pub(super) fn flags(settings: &Settings) -> String {
-    format!(" {}", setting_flags(settings, &["quorum", "anti-entropy"]))
+    format!(" {}", setting_flags(settings, &[]))
 }

@@ -2,14 +2,20 @@
 
 mod incident;
 mod json;
+mod plot;
 mod promised;
+mod service;
 mod text;
 
+use super::check::commands::quoted;
 use super::{cores, heed_interruptions, is_interrupted, judged, say};
+use crate::settings::SettingFlags;
 use anyhow::{Context as _, bail};
 use clap::Args;
+use dynamo_server::cluster::ClusterTable;
 use dynamo_simulator::sweep_until;
 use dynamo_simulator::{Outcome, Property, Refine, Seeds, Shard, Simulation, Sum};
+use dynamo_udp::config::NodeConfig;
 use indicatif::ProgressBar;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
@@ -27,12 +33,18 @@ usage or input.
 
 Examples:
   dynamo simulate --runs 1000
+  dynamo simulate outage.toml --config node.toml --w 1 --svg outage.svg
   dynamo simulate risky.toml --seed 17 --refine all
   dynamo simulate risky.toml --minimise lost.json       # then: dynamo replay lost.json")]
 pub(crate) struct SimulateArgs {
     /// The setup: cluster, clients and faults [default: five nodes and a mix of all faults]
     #[arg(value_name = "FILE")]
     file: Option<PathBuf>,
+    /// Take the nodes, their zones, the settings and the timers from this node configuration file
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    #[command(flatten)]
+    settings: SettingFlags,
     /// The first seed
     #[arg(long, default_value_t = 0)]
     seed: u64,
@@ -57,6 +69,9 @@ pub(crate) struct SimulateArgs {
     /// violates it too. Write that run to this file
     #[arg(long, value_name = "FILE", conflicts_with_all = ["runs", "shard", "json", "shrink"])]
     minimise: Option<PathBuf>,
+    /// Plot success and latency over time into this file, with the scripted faults marked
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["shrink", "minimise"])]
+    svg: Option<PathBuf>,
     /// Print one JSON object, as `dynamo merge` reads it
     #[arg(long)]
     json: bool,
@@ -69,8 +84,7 @@ pub(crate) struct SimulateArgs {
 /// cannot be written.
 pub(crate) fn run(args: SimulateArgs) -> anyhow::Result<ExitCode> {
     heed_interruptions()?;
-    let mut simulation =
-        args.file.as_deref().map_or_else(|| Ok(Simulation::usual()), Simulation::read)?;
+    let mut simulation = args.simulation()?;
     crate::warn_of_zones(&simulation.cluster.zones);
     promised::demand(&mut simulation);
     if let Some(file) = &args.shrink {
@@ -92,8 +106,50 @@ pub(crate) fn run(args: SimulateArgs) -> anyhow::Result<ExitCode> {
     let (outcome, refinement, is_complete) = swept?;
     let refinement = (args.refine != Refine::Off).then_some(refinement);
     let sum = Sum { refinement, ..Sum::new(simulation, seeds, outcome, is_complete) };
-    tell(&sum, args.file.as_deref(), args.json)?;
+    tell(&sum, &args.source(), args.json)?;
+    if let Some(file) = &args.svg {
+        let written = std::fs::write(file, plot::svg(&sum)?);
+        written.with_context(|| format!("cannot write {}", file.display()))?;
+    }
     Ok(code(&sum, is_complete))
+}
+
+impl SimulateArgs {
+    /// Returns the setup of the file, on the cluster that the other flags describe.
+    fn simulation(&self) -> anyhow::Result<Simulation> {
+        let change = |simulation: &mut Simulation| {
+            if let Some(file) = &self.config {
+                let config = NodeConfig::read(file)?;
+                let members = super::members::of(&config);
+                (simulation.nodes, simulation.timers) = (members.len() as u32, config.lengths());
+                let weights = members.iter().map(|member| member.weight).collect();
+                let mut zones = Vec::new();
+                if members.iter().any(|member| member.zone.is_some()) {
+                    // A member without a zone fails alone, as if its name were its zone.
+                    zones.extend(members.into_iter().map(|one| one.zone.unwrap_or(one.name)));
+                }
+                simulation.cluster = ClusterTable { nodes: None, weights, zones, ..config.cluster };
+            }
+            let settings = &mut simulation.cluster.settings;
+            *settings = self.settings.over(*settings, Some(simulation.nodes))?;
+            Ok(())
+        };
+        if let Some(file) = &self.file {
+            return Simulation::read_changed(file, &change);
+        }
+        let mut simulation = Simulation::usual();
+        change(&mut simulation)?;
+        simulation.check().map(|()| simulation)
+    }
+
+    /// Returns the words of the command line that name the setup, each after a space.
+    fn source(&self) -> String {
+        let path = |flag: &str, file: &Option<PathBuf>| match file {
+            Some(file) => format!("{flag} {}", quoted(&file.to_string_lossy())),
+            None => String::new(),
+        };
+        path("", &self.file) + &path(" --config", &self.config) + &self.settings.words()
+    }
 }
 
 /// Runs `dynamo merge` on the shards of a simulation. The caller passes the files' contents in
@@ -114,7 +170,7 @@ pub(super) fn merge(files: &[PathBuf], texts: &[String], json: bool) -> anyhow::
         }
     }
     let Some(whole) = whole else { bail!("there is no file") };
-    tell(&whole, None, json)?;
+    tell(&whole, "", json)?;
     Ok(code(&whole, whole.is_whole()))
 }
 
@@ -122,10 +178,10 @@ fn code(sum: &Sum, is_whole: bool) -> ExitCode {
     judged(sum.wrongs().next().is_some() || sum.deviation().is_some(), is_whole)
 }
 
-fn tell(sum: &Sum, file: Option<&Path>, json: bool) -> anyhow::Result<()> {
+fn tell(sum: &Sum, source: &str, json: bool) -> anyhow::Result<()> {
     match json {
         true => say(format_args!("{}\n", json::print(sum)?)),
-        false => say(format_args!("{}\n", text::of(sum, file))),
+        false => say(format_args!("{}\n", text::of(sum, source))),
     }
 }
 

@@ -31,6 +31,6 @@ pub(super) fn demand(setup: &mut Simulation) {
 fn lost_disks(setup: &Simulation) -> u8 {
     let crashes = setup.faults.crashes.as_ref().filter(|crashes| crashes.erase > 0.0);
     let random = crashes.map_or(0, |crashes| u64::from(crashes.disk_losses));
-    let planned = setup.faults.events.iter().filter(|event| event.erase.is_some()).count();
+    let planned = setup.nodes_in(setup.faults.events.iter().flat_map(|event| &event.erase)).len();
     u8::try_from(random + planned as u64).unwrap_or(u8::MAX)
 }

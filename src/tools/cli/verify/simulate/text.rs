@@ -7,22 +7,26 @@ use dynamo_simulator::pbs::{Histogram, Proportion, Quantile, wilson};
 use dynamo_simulator::{
     AGES_MS, Demand, Deviation, Outcome, Property, Refine, Refinement, Sum, Violation, demand_on,
 };
-use std::path::Path;
+use dynamo_transport::traffic::BYTES;
 
-pub(super) fn of(sum: &Sum, file: Option<&Path>) -> String {
+/// Describes `sum`. `source` has the words of the command line that name its setup, each after a space.
+pub(super) fn of(sum: &Sum, source: &str) -> String {
     let outcome = &sum.outcome;
     if outcome.runs == 0 {
         return head(sum) + "\n\nNo run has ended, so nothing is known.";
     }
-    let mut parts =
-        vec![head(sum), shortfall(sum), properties(sum), steps(sum, file), latencies(outcome)];
+    let mut parts = vec![head(sum), shortfall(sum), super::service::tables(sum), properties(sum)];
+    parts.extend([steps(sum, source), latencies(outcome)]);
     parts.push(match outcome.probes.is_empty() {
         true => staleness(outcome),
         false => probes(outcome),
     });
     parts.push(contexts(outcome));
-    parts.push(counts(outcome));
-    parts.extend(again(sum, file));
+    parts.push(listed("Bytes that the nodes sent, by kind of message", outcome.bytes()));
+    let counts = outcome.counts.iter().filter(|(name, _)| !name.starts_with(BYTES));
+    let counts = counts.map(|(name, count)| (name.as_str(), *count));
+    parts.push(listed("Counts of answers, node actions and faults", counts));
+    parts.extend(again(sum, source));
     parts.retain(|part| !part.is_empty());
     parts.join("\n\n")
 }
@@ -98,7 +102,7 @@ fn properties(sum: &Sum) -> String {
 
 /// Describes how the simulated steps compare with the proved model. Empty if they were not
 /// compared.
-fn steps(sum: &Sum, file: Option<&Path>) -> String {
+fn steps(sum: &Sum, source: &str) -> String {
     let Some(Refinement { checked, steps }) = &sum.refinement else { return String::new() };
     let mut text = refinement::sentences(steps);
     if steps.deviated > 0 {
@@ -110,9 +114,8 @@ fn steps(sum: &Sum, file: Option<&Path>) -> String {
     text = columns::paragraph("", &text);
     if let Some(Deviation { seed, at_ms, node, what, .. }) = sum.deviation() {
         let first = format!("seed {seed}, {at_ms} ms, {node}: {}", shortened(what, 500));
-        let file = file.map_or(String::new(), |file| format!(" {}", file.display()));
         text += &format!("\n{}", columns::paragraph("  First:        ", &first));
-        text += &format!("\n  See it again: dynamo simulate{file} --seed {seed} --refine all");
+        text += &format!("\n  See it again: dynamo simulate{source} --seed {seed} --refine all");
     }
     text
 }
@@ -135,8 +138,8 @@ fn latencies(outcome: &Outcome) -> String {
             .collect::<Vec<_>>()
     };
     let rows = [
-        of("gets", &outcome.get_ms),
-        of("puts", &outcome.put_ms),
+        of("successful gets", &outcome.get_ms),
+        of("successful puts", &outcome.put_ms),
         of("until all agree", &outcome.settled_ms),
     ];
     columns::print(
@@ -189,8 +192,9 @@ fn contexts(outcome: &Outcome) -> String {
     }
 }
 
-fn counts(outcome: &Outcome) -> String {
-    let counts = outcome.counts.iter().map(|(name, count)| format!("{name}={count}"));
+/// Lists named counts below `heading`. Returns an empty text if there are none.
+fn listed<'a>(heading: &str, counts: impl IntoIterator<Item = (&'a str, u64)>) -> String {
+    let counts = counts.into_iter().map(|(name, count)| format!("{name}={count}"));
     let mut lines = vec![String::new()];
     for count in counts {
         match lines.last_mut().filter(|line| line.len() + count.len() < 96) {
@@ -198,23 +202,22 @@ fn counts(outcome: &Outcome) -> String {
             None => lines.push(format!(" {count}")),
         }
     }
-    format!("Counts of answers, node actions and faults:\n {}", lines.join("\n "))
+    if lines[0].is_empty() { String::new() } else { format!("{heading}:\n {}", lines.join("\n ")) }
 }
 
 /// Returns the commands that reproduce the first violation.
-fn again(sum: &Sum, file: Option<&Path>) -> Option<String> {
+fn again(sum: &Sum, source: &str) -> Option<String> {
     let (property, violation) = sum.wrongs().next()?;
-    let file = file.map_or(String::new(), |file| format!(" {}", file.display()));
     Some(format!(
         "{property} is violated. See it again, or look for a smaller setup in which it is:\n  \
-         dynamo simulate{file} --seed {seed}\n  \
-         dynamo simulate{file} --seed {seed} --shrink smaller.toml",
+         dynamo simulate{source} --seed {seed}\n  \
+         dynamo simulate{source} --seed {seed} --shrink smaller.toml",
         seed = violation.seed,
     ))
 }
 
 /// Formats a fraction as a percentage. A value near 0 or 1 is never rounded to `0 %` or `100 %`.
-fn percent(share: f64) -> String {
+pub(super) fn percent(share: f64) -> String {
     match format!("{:.2} %", 100.0 * share).as_str() {
         "0.00 %" if share > 0.0 => "< 0.01 %".into(),
         "100.00 %" if share < 1.0 => "> 99.99 %".into(),

@@ -25,19 +25,22 @@ pub(super) struct User {
 
 impl User {
     /// Creates the client with this `number`. It knows the addresses of all nodes, and prefers the
-    /// node with the same number. Clients cycle through the three routing modes: default,
-    /// server-driven and partition-aware.
+    /// node with the same number, or a node of its zone. The clients of each zone cycle through the
+    /// three routing modes: default, server-driven and partition-aware.
     pub(super) fn new(shared: &SharedWorld, number: u32) -> User {
         let mut world = shared.world();
         let (nodes, timeout_ms) = (world.setup.nodes, world.setup.load.timeout_ms);
-        let given =
-            Vec::from_iter((0..nodes).map(|next| world.address_of((number + next) % nodes)));
+        let mut order = Vec::from_iter((0..nodes).map(|next| (number + next) % nodes));
+        order.sort_by_key(|node| !world.workload.load.neighbours_of(number).contains(node));
+        let given = Vec::from_iter(order.into_iter().map(|node| world.address_of(node)));
+        let zones = world.setup.load.zones.len().max(1) as u32;
+        world.sockets().caller = number;
         let skew = world.draw_skew();
         drop(world);
         shared.set_skew(skew);
         let client = Client::connect(&given).expect("a setup has nodes, and needs no real socket");
         let client = client.with_timeout(Duration::from_millis(timeout_ms));
-        let client = match number % 3 {
+        let client = match number / zones % 3 {
             0 => client,
             1 => client.server_driven(),
             _ => client.partition_aware(),
@@ -50,6 +53,7 @@ impl User {
     /// for the nodes.
     pub(super) fn call(&mut self, shared: &SharedWorld, request: Request) {
         shared.set_skew(self.skew);
+        shared.world().sockets().caller = self.number;
         let level = request.quorum.and_then(Quorum::level).unwrap_or_default();
         self.client.set_read_level(level);
         self.client.set_write_level(level);

@@ -159,7 +159,7 @@ fn fault(
     random: &mut Random,
 ) -> (Event, Outer, Outer) {
     let (node, nodes) = (random.one_of(up), u32::from(scenario.cluster.nodes));
-    let (number, none) = (Some(node.0 as u32), Event::default());
+    let (number, none) = (Some((node.0 as u32).into()), Event::default());
     match kind {
         Fault::Crash => (Event { crash: number, ..none }, Outer::Crash(node), Outer::Recover(node)),
         Fault::DiskLoss => {
@@ -167,7 +167,8 @@ fn fault(
         }
         _ => {
             let far = 2 * (1 + random.below((1 << (nodes - 1)) - 1)) as u8;
-            let split = Some((0..nodes).filter(|node| far >> node & 1 == 1).collect());
+            let split =
+                Some((0..nodes).filter(|node| far >> node & 1 == 1).map(Into::into).collect());
             (Event { split, ..none }, Outer::Partition(far), Outer::Heal)
         }
     }

@@ -1,0 +1,64 @@
+//! Tests what the simulator says that clients saw, and its zones.
+
+use dynamo_simulator::{FaultKind, Outcome, Simulation};
+
+/// Simulates six nodes in three zones, with `fault` from 2 to 8 of 10 seconds.
+fn outage(quorum: &str, load: &str, fault: &str) -> Outcome {
+    let text = format!(
+        "nodes = 6
+        cluster = {{ n = 3, r = 2, w = 2, quorum = '{quorum}', zones = ['a', 'a', 'b', 'b', 'c', 'c'] }}
+        network = {{ latency = {{ constant = 1 }} }}
+        faults.events = [{{ at-ms = 2000, for-ms = 6000, {fault} }}]
+        [load]
+        clients = 9
+        {load}"
+    );
+    Simulation::parse(&text).unwrap().run(0).unwrap()
+}
+
+const IN_ZONES: &str = "zones = ['a', 'b', 'c']\ncontact = 'zone'";
+
+#[test]
+fn a_request_without_an_answer_counts_in_the_percentiles_of_its_phase() {
+    let outcome = outage("strict", "", "crash = 'a'");
+    assert_eq!(outcome.faults(FaultKind::Crash), 2);
+    let [before, during, _] = &outcome.service.phases[..] else { panic!("three phases") };
+    assert_eq!((during.from_ms, &during.faults[..]), (2000.0, &["crash zone a".to_string()][..]));
+    assert!(before.total().gets.quantile(0.5).is_some_and(|ms| (2.0..2.1).contains(&ms)));
+    assert_eq!(during.total().gets.quantile(0.99), None);
+    let all = outcome.service.phases.iter().map(|phase| phase.total());
+    let failed: u64 = all.map(|seen| seen.gets.failed + seen.puts.failed).sum();
+    assert_eq!(failed, outcome.failures());
+}
+
+#[test]
+fn a_request_that_finds_no_free_client_has_failed() {
+    let during = outage("strict", "rate = 100", "crash = 'a'").service.phases[1].total();
+    assert!(during.gets.failed + during.puts.failed > 400, "{during:?}");
+}
+
+#[test]
+fn a_cut_takes_the_clients_of_its_zone_along() {
+    for load in [IN_ZONES, "zones = ['a', 'b', 'c']\n[library]"] {
+        let during = outage("strict", load, "split = ['b']").service.phases.remove(1);
+        let [a, b, _] = &during.zones[..] else { panic!("three zones") };
+        assert_eq!((a.gets.failed, b.gets.succeeded.count()), (0, 0), "{load}");
+        assert!(b.gets.failed + b.puts.failed > 0, "{load}");
+    }
+}
+
+#[test]
+fn a_stale_value_ages_with_the_partition() {
+    let phases = outage("sloppy", IN_ZONES, "split = ['b']").service.phases;
+    assert_eq!(phases[0].total().stale.count(), 0);
+    let oldest = phases[1].total().stale.quantile(1.0).unwrap();
+    assert!((1_000.0..6_100.0).contains(&oldest), "{oldest}");
+}
+
+#[test]
+fn an_unknown_zone_is_refused() {
+    let text =
+        "nodes = 2\ncluster = { n = 1, r = 1, w = 1, zones = ['a', 'b'] }\nload.zones = ['x']";
+    let error = format!("{:#}", Simulation::parse(text).unwrap_err());
+    assert!(error.contains(r#"load.zones names zone "x"; use one of {"a", "b"}"#), "{error}");
+}
