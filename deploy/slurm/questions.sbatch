@@ -6,7 +6,7 @@
 #   dynamo merge questions-JOBID-*.json        # when the job is done
 #
 # SHARES (16 above) is the number of shards, and --array must run from 0 to SHARES-1. To repeat only a failed shard,
-# name it, as in --array=3. Each task writes its result to ./questions-JOBID-SHARE.json.
+# name it and the first job, as in `JOB=JOBID sbatch --array=3`. Each task writes its result to ./questions-JOBID-SHARE.json.
 # The script runs $DYNAMO, or ./target/release/dynamo by default.
 #SBATCH --job-name=dynamo-questions
 #SBATCH --cpus-per-task=1
@@ -17,7 +17,7 @@ set -euo pipefail
 shares=${1:?"usage: sbatch --array=0-15 $0 SHARES check|promises ..."}
 shift
 share=$SLURM_ARRAY_TASK_ID
-result=questions-$SLURM_ARRAY_JOB_ID-$share.json
+result=questions-${JOB:-$SLURM_ARRAY_JOB_ID}-$share.json
 
 # Exit codes 1 (unexpected verdict) and 2 (inconclusive) are results, not failures of the job.
 status=0

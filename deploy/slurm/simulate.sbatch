@@ -5,7 +5,7 @@
 #   dynamo merge simulate-JOBID-*.json        # when the job is done
 #
 # SHARES (16 above) is the number of shards, and --array must run from 0 to SHARES-1. To repeat only a failed shard,
-# name it, as in --array=3. Each task writes its result to ./simulate-JOBID-SHARE.json.
+# name it and the first job, as in `JOB=JOBID sbatch --array=3`. Each task writes its result to ./simulate-JOBID-SHARE.json.
 # The script runs $DYNAMO, or ./target/release/dynamo by default.
 #SBATCH --job-name=dynamo-simulate
 #SBATCH --cpus-per-task=1
@@ -17,7 +17,7 @@ runs=${2:?"usage: sbatch --array=0-15 $0 SETUP.toml RUNS SHARES [FIRST_SEED]"}
 shares=${3:?"usage: sbatch --array=0-15 $0 SETUP.toml RUNS SHARES [FIRST_SEED]"}
 first=${4:-0}
 share=$SLURM_ARRAY_TASK_ID
-result=simulate-$SLURM_ARRAY_JOB_ID-$share.json
+result=simulate-${JOB:-$SLURM_ARRAY_JOB_ID}-$share.json
 
 # Exit code 1 (a run violated a property) is a result, not a failure of the job.
 status=0

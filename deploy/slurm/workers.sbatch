@@ -14,7 +14,9 @@
 set -euo pipefail
 
 export DYNAMO=${DYNAMO:-./target/release/dynamo} HOSTS=workers-$SLURM_JOB_ID.hosts SECRETS=workers-$SLURM_JOB_ID.secrets
+# The tasks of one machine share a control group, so each one needs its own limit.
+export MEMORY=$((SLURM_MEM_PER_CPU * 3 / 4))MiB
 "$DYNAMO" secrets "$SECRETS" > /dev/null
 trap 'rm -r "$SECRETS"' EXIT
 srun bash -c 'echo "$SLURM_PROCID $(hostname)"' | sort -n | cut -d' ' -f2 > "$HOSTS"
-srun bash -c 'exec "$DYNAMO" check "$@" --workers "$HOSTS" --worker "$SLURM_PROCID" --secrets "$SECRETS/member.secrets"' worker "$@"
+srun bash -c 'exec "$DYNAMO" check "$@" --workers "$HOSTS" --worker "$SLURM_PROCID" --max-memory "$MEMORY" --secrets "$SECRETS/member.secrets"' worker "$@"

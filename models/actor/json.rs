@@ -80,9 +80,7 @@ fn to_digits(value: &impl Serialize) -> Result<String> {
 }
 
 fn from_digits<T: DeserializeOwned>(digits: &str) -> Result<T> {
-    let byte = |two: &[u8]| -> Result<u8> { Ok(u8::from_str_radix(str::from_utf8(two)?, 16)?) };
-    let bytes: Vec<u8> = digits.as_bytes().chunks(2).map(byte).collect::<Result<_>>()?;
-    Ok(postcard::from_bytes(&bytes)?)
+    Ok(postcard::from_bytes(&::hex::decode(digits).map_err(|error| error.to_string())?)?)
 }
 
 /// Serialises a disk. The format is not stable across versions.

@@ -3,12 +3,13 @@
 use super::{MAX_FILE_BYTES, Problem, Scenario, ScenarioError, limits};
 use super::{parse, spelling};
 use dynamo_protocol::names::nearest;
+use dynamo_text_files::{decode, has_ending};
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-/// The TOML files of a folder and its subfolders, sorted by path. Links to folders are not
-/// followed, because they could form a cycle.
+/// The TOML files of a folder and its subfolders, sorted by path. Hidden files are skipped. Links
+/// to folders are not followed, because they could form a cycle.
 pub(super) fn files(folder: &Path) -> Result<Vec<PathBuf>, ScenarioError> {
     let fail = |error: std::io::Error| {
         let problem = Problem::new(format!("cannot be listed ({error})"), "check the path");
@@ -18,9 +19,12 @@ pub(super) fn files(folder: &Path) -> Result<Vec<PathBuf>, ScenarioError> {
     for entry in folder.read_dir().map_err(fail)? {
         let entry = entry.map_err(fail)?;
         let path = entry.path();
+        if entry.file_name().as_encoded_bytes().starts_with(b".") {
+            continue;
+        }
         if entry.file_type().map_err(fail)?.is_dir() {
             files.extend(self::files(&path)?);
-        } else if path.extension().is_some_and(|ending| ending == "toml") && !path.is_dir() {
+        } else if has_ending(&path, "toml") && !path.is_dir() {
             files.push(path);
         }
     }
@@ -37,8 +41,7 @@ pub(super) fn read(path: &Path) -> Result<(String, String), ScenarioError> {
         .and_then(|open| open.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut bytes))
         .map_err(|error| fail(format!("cannot be read ({error})"), "check the path"))?;
     limits::check_size(bytes.len(), &file)?;
-    let text = String::from_utf8(bytes)
-        .map_err(|_| fail("is not UTF-8 text".into(), "save it as UTF-8"))?;
+    let text = decode(&bytes).map_err(|_| fail("is not UTF-8 text".into(), "save it as UTF-8"))?;
     Ok((text, file))
 }
 

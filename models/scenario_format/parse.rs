@@ -74,7 +74,8 @@ pub(super) fn document<T>(
 ) -> Result<T, ScenarioError> {
     super::limits::check_size(text.len(), file)?;
     let source = Source { file, text, schema: SCHEMA };
-    let mut document = DeTable::parse(text).map_err(|error| source.not_toml(&error))?;
+    let mut document =
+        dynamo_text_files::toml_text::parse(text).map_err(|error| source.not_toml(&error))?;
     prepare(document.get_mut());
     read(&Table::root(source, document.get_ref()))
 }

@@ -31,9 +31,11 @@ impl<'t> Source<'t> {
         ScenarioError { line: Some(line), ..ScenarioError::of_file(self.file, problem) }
     }
 
-    pub(super) fn not_toml(self, error: &toml::de::Error) -> ScenarioError {
-        let offset = error.span().map_or(0, |span| span.start);
-        let message = error.message().replace('\n', ", ");
+    pub(super) fn not_toml(
+        self,
+        error: &dynamo_text_files::toml_text::Unreadable,
+    ) -> ScenarioError {
+        let (offset, message) = (error.offset, &error.message);
         let help = match message.contains("duplicate key") {
             true => "write each key once, and `[[client]]` with two brackets before each client",
             false => {

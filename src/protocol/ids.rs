@@ -63,16 +63,17 @@ impl fmt::Display for RequestId {
     }
 }
 
-/// Prints printable ASCII unchanged, and escapes all other bytes as in a Rust string.
+/// Prints the letters of every script unchanged. Escapes backslashes, control and direction
+/// characters, and invalid bytes.
 impl fmt::Display for Key {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.escape_ascii().fmt(f)
+        f.write_str(&crate::words::escaped(&self.0))
     }
 }
 
 impl fmt::Display for Value {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.escape_ascii().fmt(f)
+        f.write_str(&crate::words::escaped(&self.0))
     }
 }
 

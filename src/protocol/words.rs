@@ -6,7 +6,37 @@ use alloc::vec::Vec;
 
 /// Bytes as hexadecimal digits.
 pub fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(bytes)
+}
+
+/// Shows a user's bytes on one line, so that different bytes look different. It keeps every
+/// printable character, and escapes backslashes, control and direction characters, and invalid bytes.
+pub fn escaped(bytes: &[u8]) -> String {
+    let mut text = String::new();
+    for chunk in bytes.utf8_chunks() {
+        text += &visible(&chunk.valid().replace('\\', "\\\\"));
+        text.extend(chunk.invalid().escape_ascii().map(char::from));
+    }
+    text
+}
+
+/// Like [`escaped`], but keeps backslashes. This is for a page, and for names and titles.
+pub fn visible(text: &str) -> String {
+    let mut shown = String::new();
+    for letter in text.chars() {
+        let changes_direction = matches!(
+            letter,
+            '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}'
+        );
+        if letter.is_ascii_control() {
+            shown.extend((letter as u8).escape_ascii().map(char::from));
+        } else if letter.is_control() || changes_direction {
+            shown.extend(letter.escape_unicode());
+        } else {
+            shown.push(letter);
+        }
+    }
+    shown
 }
 
 /// Joins the items with commas, but uses the separator `last` before the last item.

@@ -38,7 +38,7 @@ impl Explorer {
 
     /// Opens `link`, and waits until the page shows the verdicts and a state.
     pub(crate) fn show(&self, page: &mut Page, link: &str) {
-        let origin = self.link.split("/#").next();
+        let origin = self.link.split("/?").next();
         page.navigate(link);
         page.wait(&format!(
             "location.origin === {:?} && document.querySelector('.hscroll svg') && window.app.status().properties.length",

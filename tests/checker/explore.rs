@@ -40,7 +40,7 @@ pub(crate) struct Page {
     sentence: String,
     /// Host and port.
     host: String,
-    /// The part of the address after `/#/steps`.
+    /// The part of the address after `#/steps`.
     path: String,
 }
 
@@ -52,7 +52,8 @@ impl Page {
         let mut line = || lines.next().expect("a line").expect("text");
         let (sentence, address) = (line(), line());
         let rest = address.strip_prefix("http://").expect(&address);
-        let (host, path) = rest.split_once("/#/steps").expect(&address);
+        let (host, link) = rest.split_once("/?").expect(&address);
+        let (_, path) = link.split_once("#/steps").expect(&address);
         let (host, path) = (host.to_string(), path.to_string());
         Page { child: Running(child), sentence, host, path }
     }

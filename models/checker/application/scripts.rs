@@ -11,6 +11,7 @@ use crate::trace::{Event, Trace};
 use dynamo_properties::bounded_history::MAX_PUTS;
 use dynamo_protocol::message;
 use dynamo_protocol::message::PutResult;
+use dynamo_protocol::words::{escaped, shortened};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A trace shows this many characters of a value.
@@ -186,10 +187,7 @@ pub(super) fn labels(logs: &Logs) -> BTreeMap<String, String> {
 }
 
 pub(super) fn quoted(text: &str) -> String {
-    match text.char_indices().nth(SHOWN_CHARS) {
-        Some((end, _)) => format!("{:?}", format!("{}…", &text[..end])),
-        None => format!("{text:?}"),
-    }
+    format!("\"{}\"", escaped(shortened(text, SHOWN_CHARS).as_bytes()))
 }
 
 /// Returns the replies that each client receives in `run`. `logs` supplies only the requests. The

@@ -100,15 +100,16 @@ fn relay(request: &Request, explorer: SocketAddr, corrections: &dyn Corrections)
         };
     }
     match ask(request, explorer) {
-        Ok((head, body)) => {
-            response(&head, corrected(corrections, &request.path, &body).unwrap_or(body))
-        }
+        Ok(response) => match corrected(corrections, &request.path, &response.body) {
+            Some(body) => Response { body, ..response },
+            None => response,
+        },
         Err(error) => Response::plain(502, &format!("The Explorer does not answer: {error}")),
     }
 }
 
-/// Forwards a request to Stateright's server, and returns the header and the body of the response.
-fn ask(request: &Request, explorer: SocketAddr) -> io::Result<(String, Vec<u8>)> {
+/// Forwards a request to Stateright's server, and returns its response.
+fn ask(request: &Request, explorer: SocketAddr) -> io::Result<Response> {
     let mut calls = 0;
     let mut stream = loop {
         match TcpStream::connect(explorer) {
@@ -117,19 +118,19 @@ fn ask(request: &Request, explorer: SocketAddr) -> io::Result<(String, Vec<u8>)>
         }
         calls += 1;
     };
-    write!(stream, "{} {} HTTP/1.0\r\n\r\n", request.method, request.path)?;
+    // The query names the scenario for the page's script. Stateright's server knows no queries.
+    let path = request.path.split('?').next().unwrap_or_default();
+    write!(stream, "{} {} HTTP/1.0\r\n\r\n", request.method, path)?;
     let mut answer = Vec::new();
     stream.read_to_end(&mut answer)?;
-    let end = answer.windows(4).position(|four| four == b"\r\n\r\n");
-    let end = end.ok_or_else(|| io::Error::other("its answer has no head"))?;
-    Ok((String::from_utf8_lossy(&answer[..end]).into_owned(), answer.split_off(end + 4)))
-}
-
-fn response(head: &str, body: Vec<u8>) -> Response {
-    let status = head.split(' ').nth(1).and_then(|code| code.parse().ok()).unwrap_or(502);
-    let mut headers = head.lines().filter_map(|line| line.split_once(':'));
-    let kind = headers.find(|(name, _)| name.eq_ignore_ascii_case("Content-Type"));
-    Response { status, content_type: kind.map(|(_, value)| value.trim().into()), body }
+    let mut headers = [httparse::EMPTY_HEADER; 16];
+    let mut head = httparse::Response::new(&mut headers);
+    let Ok(httparse::Status::Complete(length)) = head.parse(&answer) else {
+        return Err(io::Error::other("its answer has no head"));
+    };
+    let kind = head.headers.iter().find(|header| header.name.eq_ignore_ascii_case("Content-Type"));
+    let content_type = kind.map(|header| String::from_utf8_lossy(header.value).into_owned());
+    Ok(Response { status: head.code.unwrap_or(502), content_type, body: answer[length..].into() })
 }
 
 /// The corrected response body for `url`; `None` if it needs no change.

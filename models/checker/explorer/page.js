@@ -29,9 +29,12 @@
         this.findings = this.properties.filter((property) => property.finding);
     };
 
+    let firstNote = '';
     App = function () {
         // Stateright's page fails on a link with an impossible step, so it first gets an empty one.
-        const link = location.hash || dynamo.opening;
+        const isForeign = location.search && location.search !== `?${dynamo.identity}`;
+        const link = isForeign || !location.hash ? dynamo.opening : `/?${dynamo.identity}${location.hash}`;
+        firstNote = isForeign ? 'That link is of another scenario. This is the one that the server shows now.' : '';
         history.replaceState(history.state, '', '#/steps');
         stock.App.call(this);
         history.replaceState(history.state, '', link);
@@ -44,8 +47,11 @@
     async function follow(app) {
         const link = location.hash;
         const [steps, query] = link.split('?');
-        const isOld = history.state && history.state !== dynamo.scenario;
-        let note = isOld ? 'This link is of another scenario, so its steps may mean something else now.' : '';
+        // The server may have been replaced since this page was loaded.
+        const server = await stock.fetch('/.identity').then((it) => it.json()).catch(() => null);
+        if (server && server !== dynamo.identity) return location.reload();
+        let note = firstNote;
+        firstNote = '';
         let last = Step.PRE_INIT;
         for (const index of steps.split('/').slice(2).filter(Boolean)) {
             const next = await last.fetchNextSteps();
@@ -58,19 +64,22 @@
         await last.fetchNextSteps();
         if (last.path) last.drawing ??= await fetch(`/.diagram${last.path}`).then((it) => it.json()).catch(() => null);
         if (link !== location.hash) return;
-        history.replaceState(dynamo.scenario, '');
         const all = last.pathSteps();
         const offset = Math.max(0, parseInt(new URLSearchParams(query).get('offset')) || 0);
         const selected = Math.max(0, all.length - 1 - offset);
         app.farthestStep(last);
         app.selectedStep(all[selected]);
         one('#note').textContent = note;
-        one('#ahead').replaceChildren();
+        one('#ahead').replaceChildren(...(answersAhead.get(all[selected].path) ?? []));
         one('#what-if').disabled = !all[selected].path;
         one('#what-if').onclick = () => ahead(all[selected].path);
         diagram.innerHTML = last.drawing?.svg ?? '';
         caption(last.drawing ?? {});
-        if (!last.drawing) return;
+        if (!server) one('#note').textContent = 'The server has stopped.';
+        if (!last.drawing) {
+            one('#flying').textContent = '';
+            return describe('');
+        }
         // The first two entries of the list are not actions.
         const number = Math.max(0, last.drawing.setup + selected - 1);
         const flying = last.drawing.flying[number];
@@ -102,7 +111,8 @@
         }));
     }
 
-    // Lists the verdicts on the runs that go on from the state at `path`.
+    // Lists the verdicts on the runs that go on from the state at `path`, and keeps them for a return to that state.
+    const answersAhead = new Map();
     async function ahead(path) {
         const waiting = make('p', { textContent: 'Exploring everything that can follow.' });
         one('#ahead').replaceChildren(waiting);
@@ -116,7 +126,9 @@
             if (link) line.append(make('a', { href: `#/steps/${link}`, textContent: 'Watch the run' }));
             return line;
         });
-        waiting.replaceWith(...lines, make('p', { textContent: caveats.join(' ') }));
+        lines.push(make('p', { textContent: caveats.join(' ') }));
+        if (verdicts.length) answersAhead.set(path, lines);
+        waiting.replaceWith(...lines);
     }
 
     // Gives the list the numbers and the folds of the diagram. The fold with the step `number` is open.
@@ -166,6 +178,9 @@
     one('[data-bind="checked: isCompleteState"]').parentElement.remove();
     one('[data-bind="checked: isCompact"]').parentElement.remove();
 
+    // The check has made many searches, and only the sum of their states means something.
+    for (const count of ['stateCount', 'maxDepth']) one(`[data-bind="text: ${count}"]`).parentElement.remove();
+
     const status = one('[data-bind="with: status"]');
     status.id = 'status';
     status.insertAdjacentHTML('afterbegin', '<li><label>Scenario:</label> <span data-bind="text: scenario"></span></li>');
@@ -189,8 +204,7 @@
         <div id="findings" data-bind="foreach: selectedStep().findings"><b data-bind="text: icon + ' ' + finding + ' '"></b></div>
         <div id="state"></div>`);
     const box = (id) => make('div', { id, className: state.className });
-    one('#state').append(box('nodes'), box('others'));
-    one('#others').append(make('div', { id: 'flying' }), make('div', { id: 'rest' }));
+    one('#state').append(box('nodes'), box('flying'), box('rest'));
     state.remove();
 
     // The page fills the window, and each list scrolls by itself.
@@ -205,10 +219,11 @@
         .main-flex-right { min-width: 0; margin: 0 10px }
         h1 { font-size: 20px }
         h2 { font-size: 16px }
-        #state { display: grid; grid-template-columns: 3fr 2fr; gap: 5px }
-        #state > * { min-height: 4.6em; white-space: pre-wrap }
-        #others { contain: size; overflow: auto }
-        #flying { max-height: 100%; overflow: auto }
+        #state { display: grid; grid-template-columns: 3fr 2fr; gap: 0 5px }
+        #nodes { grid-row: span 2 }
+        #state > * { white-space: pre-wrap }
+        #flying, #rest { max-height: 17vh; overflow: auto }
+        #flying:empty, #rest:empty { display: none }
         #findings { font-size: 12px }
         #caption { margin: 5px 0 }
         #caption p, #ahead p, #findings { margin: 2px 0 }

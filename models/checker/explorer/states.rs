@@ -17,6 +17,7 @@ use crate::search::{Marks, Space};
 use crate::trace::{Trace, svg};
 use ::stateright::Model;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// A state that the page has asked for, with the run that leads to it. `path` is its address: the
@@ -225,7 +226,18 @@ impl<'a, M: Encodes> States<'a, M> {
             return Some((0..).map_while(|it| self.start(it)).map(|it| self.view(&it)).collect());
         }
         let at = self.position(path)?;
-        Some((0..).map_while(|it| self.next(at.clone(), it)).map(|it| self.view(&it)).collect())
+        let next = (0..).map_while(|index| self.next(at.clone(), index));
+        let mut views = Vec::from_iter(next.map(|next| self.view(&next)));
+        // Two actions can differ only in details that their text omits.
+        let mut counts = BTreeMap::new();
+        for view in &mut views {
+            let action = view["action"].as_str().unwrap_or_default().to_owned();
+            let count = counts.entry(action.clone()).and_modify(|count| *count += 1).or_insert(1);
+            if *count > 1 {
+                view["action"] = format!("{action} (choice {count})").into();
+            }
+        }
+        Some(views.into())
     }
 
     /// Returns the diagram for the state at `path`, as JSON. If `path` is a prefix of a stored run,
@@ -270,7 +282,7 @@ impl<'a, M: Encodes> States<'a, M> {
 
 impl<M: Encodes> Corrections for States<'_, M> {
     fn script(&self) -> String {
-        let page = json!({ "opening": self.explorer.path(), "scenario": self.explorer.report.model.scenario().content_hash() });
+        let page = json!({ "opening": self.explorer.path(), "identity": self.explorer.identity() });
         format!("const dynamo = {page};\n{}", include_str!("page.js"))
     }
 
@@ -296,6 +308,7 @@ impl<M: Encodes> Corrections for States<'_, M> {
         let (what, path): (_, Option<Vec<usize>>) =
             (parts.next()?, parts.map(|it| it.parse().ok()).collect());
         match what {
+            ".identity" => Some(self.explorer.identity().into()),
             ".successors" => self.successors(&path?),
             ".ahead" => Some(self.ahead(&self.position(&path?)?.trace)),
             ".diagram" => self.diagram(&path?),

@@ -14,6 +14,7 @@ use crate::check::planning::goal::Goal;
 use crate::check::planning::goal::marks;
 use crate::check::{Report, Status};
 use crate::cluster_model::ClusterModel;
+use crate::cluster_model::hashed::fingerprint;
 use crate::cluster_model::numbers::{counted, grouped};
 use crate::scenario::{Mechanism, Property};
 use crate::trace::{Found, Trace};
@@ -112,9 +113,18 @@ impl<M: Encodes> Explorer<M> {
         self.starts.0.iter_mut().for_each(|start| start.is_unfolded = true);
     }
 
-    /// The path at which the page opens, such as `/#/steps/1/0/3`.
+    /// The path at which the page opens, such as `/?3f9a01c2#/steps/1/0/3`. Its query names the
+    /// scenario, so a browser loads the page again for the link of another one.
     pub fn path(&self) -> String {
-        format!("/#/steps/{}", self.link(self.opening))
+        format!("/?{}#/steps/{}", self.identity(), self.link(self.opening))
+    }
+
+    /// A short hash of everything on which the meaning of a link depends.
+    pub(super) fn identity(&self) -> String {
+        let start = |start: &Start<M>| (start.run.model.scenario().content_hash(), start.link(0));
+        let starts = Vec::from_iter(self.starts.0.iter().map(start));
+        let verdicts = Vec::from_iter(self.verdicts.iter().map(ToString::to_string));
+        format!("{:08x}", fingerprint(&(std::any::type_name::<M>(), starts, verdicts)) as u32)
     }
 
     /// A sentence that says what the page shows at [`Explorer::path`].

@@ -34,7 +34,7 @@ fn ask(address: SocketAddr, path: &str) -> TcpStream {
 fn a_counterexample_that_the_encoding_cannot_take_is_an_error() {
     let scenario = Scenario::parse(ONE_COPY, "one copy").expect("a scenario");
     let report = Check::new(&scenario).run().expect("a report");
-    assert_eq!(Explorer::new(&report, |same| same).expect("a page").path(), "/#/steps/1/0");
+    assert!(Explorer::new(&report, |same| same).expect("a page").path().ends_with("#/steps/1/0"));
     let other = |_| {
         let scenario = Scenario::parse(&ONE_COPY.replace("put k", "get k"), "no put");
         ClusterModel::new(&scenario.expect("a scenario")).expect("a model")

@@ -272,7 +272,7 @@ fn advice_comes_from_the_neighbours() {
             &|_| true,
             &cluster,
             promise,
-            known(&cluster, promise).unwrap(),
+            (known(&cluster, promise).unwrap(), 1),
             Limits::default(),
             &mut |_| true,
         );

@@ -3,6 +3,7 @@
 use dynamo_protocol::names::{self, plain};
 use dynamo_protocol::settings::{BadSetting, CLUSTER_KEYS, Settings};
 use dynamo_text_files::spelling::{given, look_alike_at, normalise, normalise_setting, unquote};
+use dynamo_text_files::toml_text::{self, Unreadable};
 use serde::de::DeserializeOwned;
 use std::path::Path;
 use toml::Spanned;
@@ -29,13 +30,12 @@ pub fn parse<T: DeserializeOwned>(
             1 + text.as_bytes()[..offset.min(text.len())].iter().filter(|b| **b == b'\n').count();
         BadFile { place: format!("{}:{line}", file.display()), problem }
     };
-    let unreadable = |error: toml::de::Error| {
-        let message = error.message().replace('\n', ", ");
+    let unreadable = |Unreadable { offset, message }| {
         let help = if message.starts_with("missing") { "add it" } else { "correct or remove it" };
-        bad(error.span().map_or(0, |span| span.start), format!("{message}: {help}"))
+        bad(offset, format!("{message}: {help}"))
     };
-    let mut document = DeTable::parse(text).map_err(|error| {
-        let offset = error.span().map_or(0, |span| span.start);
+    let mut document = toml_text::parse(text).map_err(|error| {
+        let offset = error.offset;
         look_alike_at(text, offset)
             .map_or_else(|| unreadable(error), |it| bad(offset, it.to_string()))
     })?;
@@ -56,7 +56,7 @@ pub fn parse<T: DeserializeOwned>(
         }
         Settings::read(None, |key| Some(given(entries.get(key)?.get_ref()))).map_err(to_blame)?;
     }
-    let read = deserialize(document.clone()).map_err(unreadable)?;
+    let read = deserialize(document.clone()).map_err(|error| unreadable(error.into()))?;
     check(&read).map_err(to_blame)?;
     Ok(read)
 }

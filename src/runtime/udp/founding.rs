@@ -49,7 +49,8 @@ pub(super) fn keep(config: &NodeConfig, is_born: bool) {
 /// 1024, and is 512 now". Returns an empty list if `founding.toml` cannot be read.
 pub(super) fn changes(config: &NodeConfig) -> Vec<String> {
     let founded = fs::read_to_string(config.data.join(FILE)).ok();
-    let founded = founded.and_then(|text| toml::from_str::<Settings>(&text).ok());
+    let founded =
+        founded.and_then(|text| dynamo_text_files::toml_text::read::<Settings>(&text).ok());
     founded.map_or_else(Vec::new, |founded| compare(&founded, &settings(config)))
 }
 

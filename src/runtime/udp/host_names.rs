@@ -27,7 +27,7 @@ pub(super) struct HostNames {
 #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
 pub(super) fn take(text: &str) -> (String, HostNames) {
     let (mut names, mut spans) = (HostNames::default(), Vec::new());
-    let Ok(file) = DeTable::parse(text).map(Spanned::into_inner) else {
+    let Ok(file) = dynamo_text_files::toml_text::parse(text).map(Spanned::into_inner) else {
         return (text.into(), names);
     };
     let mut take = |value: Option<&Spanned<DeValue<'_>>>| {

@@ -2,8 +2,8 @@
 //! Each connection gets its own thread and serves one request. Connections, sizes and time are
 //! limited, so a slow or hostile client cannot stop a node.
 //!
-//! The usual small servers do not fit: `tiny_http` allocates as many bytes as a request announces,
-//! and another writes to the terminal whenever a client disconnects.
+//! The usual small servers do not fit: `tiny_http` limits neither connections nor time, and another
+//! writes to the terminal whenever a client disconnects.
 
 #![warn(missing_docs)]
 

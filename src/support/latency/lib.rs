@@ -124,7 +124,7 @@ fn legs_in(name: &str, folder: &Path) -> Result<Legs> {
         return Legs::of(delay.clone(), delay);
     }
     let path = Path::new(name);
-    if path.extension().is_some_and(|extension| extension == "toml") {
+    if dynamo_text_files::has_ending(path, "toml") {
         return from_file(path);
     }
     let path = &folder.join(path);
@@ -165,11 +165,8 @@ fn exponential(rates: &str) -> Result<Legs> {
 
 fn from_file(path: &Path) -> Result<Legs> {
     let text = read(path)?;
-    let legs: Legs = toml::from_str(&text).map_err(|error| {
-        let before = error.span().map_or("", |span| &text[..span.start.min(text.len())]);
-        let line = before.matches('\n').count() + 1;
-        anyhow!("{}, line {line}: {}", path.display(), error.message().replace('\n', ", "))
-    })?;
+    let legs: Legs = dynamo_text_files::toml_text::read(&text)
+        .map_err(|error| anyhow!("{}, line {}: {error}", path.display(), error.line(&text)))?;
     legs.load(path.parent().unwrap_or(Path::new(""))).with_context(|| path.display().to_string())
 }
 

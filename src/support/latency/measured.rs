@@ -48,7 +48,7 @@ fn described(text: &str, column: Option<&str>) -> Result<(Vec<f64>, String)> {
     let text = text.replace("\r\n", "\n").replace('\r', "\n");
     let layout = Layout::of(&text, column)?;
     aggregates::refuse(&text, &layout, column.is_some())?;
-    let (mut samples, sections) = samples(&text, &layout)?;
+    let (mut samples, sections, comments) = samples(&text, &layout)?;
     let rows = samples.len();
     drop_summaries(&mut samples);
     ensure!(!samples.is_empty(), " has 0 delays");
@@ -63,6 +63,9 @@ fn described(text: &str, column: Option<&str>) -> Result<(Vec<f64>, String)> {
     }
     if rows > samples.len() {
         about += &format!("; summary rows left out: {}", rows - samples.len());
+    }
+    if comments > 0 {
+        about += &format!("; comments left out: {comments}");
     }
     Ok((delays, about))
 }
@@ -109,9 +112,12 @@ fn delay(&Sample { line, cell, number, .. }: &Sample<'_>, separators: &Separator
     })
 }
 
-/// Returns the cells of the column of delays, and the names of the table's sections. Skips comments
-/// and repeated headings.
-fn samples<'a>(text: &'a str, layout: &Layout<'a>) -> Result<(Vec<Sample<'a>>, BTreeSet<&'a str>)> {
+/// Returns the cells of the column of delays, the names of the table's sections, and the number of
+/// comments below the heading. Skips these comments and repeated headings.
+fn samples<'a>(
+    text: &'a str,
+    layout: &Layout<'a>,
+) -> Result<(Vec<Sample<'a>>, BTreeSet<&'a str>, usize)> {
     /// The label for the `CLEANUP` section of the YCSB benchmark. That section is skipped, because
     /// it reports the time to close each client, not the latency of requests.
     const CLEANUP: &str = "CLEANUP (left out)";
@@ -121,8 +127,16 @@ fn samples<'a>(text: &'a str, layout: &Layout<'a>) -> Result<(Vec<Sample<'a>>, B
     };
     let mut section = name(layout.heading.first().unwrap_or(&""));
     let (mut samples, mut sections, mut filled) = (Vec::new(), BTreeSet::from([section]), 0);
-    let units = column_of_units(layout);
-    for row in rows(text, layout.separator).filter(|row| row.line > layout.end && !row.is_comment) {
+    let (units, mut comments) = (column_of_units(layout), 0);
+    for row in rows(text, layout.separator).filter(|row| row.line > layout.end) {
+        // A row such as `#cart,900` only looks like a comment: it has a delay in its place.
+        let has_delay = layout.column > 0
+            && row.cells.len() == layout.heading.len()
+            && Number::of(row.cell(layout.column), 1.0).is_some();
+        if row.is_comment && !has_delay {
+            comments += 1;
+            continue;
+        }
         if layout.is_heading(&row) {
             section = name(row.cell(0));
             sections.insert(section);
@@ -152,7 +166,7 @@ fn samples<'a>(text: &'a str, layout: &Layout<'a>) -> Result<(Vec<Sample<'a>>, B
         }
         samples.push(Sample { line, cell, number, label, is_sparse });
     }
-    Ok((samples, sections))
+    Ok((samples, sections, comments))
 }
 
 /// Returns the summary word in a cell such as `Total`, `Grand total:` or `Mean: 2.5`. A host name

@@ -1,10 +1,17 @@
 //! Reads text files. Handles byte order marks and UTF-16, and refuses files that are too large.
-//! `private.rs` keeps files with a user's data from the other users of the machine.
+//!
+//! | file | job |
+//! |---|---|
+//! | `toml_text.rs` | parses all TOML that users write |
+//! | `spelling.rs` | accepts the ways in which people spell settings |
+//! | `private.rs` | keeps files with a user's data from the other users of the machine |
 
 pub mod private;
 pub mod spelling;
+pub mod toml_text;
 
 use anyhow::{Context as _, Result, ensure};
+use std::ffi::OsStr;
 use std::fs::File;
 use std::io::Read as _;
 use std::path::Path;
@@ -23,27 +30,33 @@ pub fn read(path: &Path, most: u64) -> Result<String> {
     file.take(most + 1).read_to_end(&mut bytes).with_context(about)?;
     let fits = bytes.len() as u64 <= most;
     ensure!(fits, "{}: it is larger than {} MiB", about(), most >> 20);
-    decode(bytes).with_context(about)
+    decode(&bytes).with_context(about)
 }
 
 /// Decodes `bytes` as UTF-8 or UTF-16, and drops the byte order mark.
 ///
 /// # Errors
 /// The bytes are not valid text.
-pub fn decode(bytes: Vec<u8>) -> Result<String> {
-    let wide = |unit: fn([u8; 2]) -> u16| {
-        let units = bytes[2..].chunks(2).map(|two| unit([two[0], *two.get(1).unwrap_or(&0)]));
-        let text: Result<String, _> = char::decode_utf16(units).collect();
-        text.context("it is not UTF-16 text")
-    };
-    match bytes[..] {
-        [0xFF, 0xFE, ..] => wide(u16::from_le_bytes),
-        [0xFE, 0xFF, ..] => wide(u16::from_be_bytes),
-        _ => {
-            let text = String::from_utf8(bytes).context("it is not UTF-8 text")?;
-            Ok(text.strip_prefix('\u{feff}').map(Into::into).unwrap_or(text))
-        }
+pub fn decode(bytes: &[u8]) -> Result<String> {
+    let (text, encoding, has_errors) = encoding_rs::UTF_8.decode(bytes);
+    ensure!(!has_errors, "it is not {} text", encoding.name());
+    Ok(text.into())
+}
+
+/// Whether the name of `path` ends in a dot and `ending`, in any case.
+pub fn has_ending(path: impl AsRef<Path>, ending: &str) -> bool {
+    path.as_ref().extension().is_some_and(|own| own.eq_ignore_ascii_case(ending))
+}
+
+/// Quotes one word of an advised command for a shell. Bytes that are not UTF-8 are replaced.
+pub fn quoted(word: impl AsRef<OsStr>) -> String {
+    let word = word.as_ref().to_string_lossy();
+    // The library also quotes `=` and `,`, which are in most of our flags' values.
+    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_./=,:@%+".contains(letter);
+    if !word.is_empty() && word.chars().all(is_plain) {
+        return word.into();
     }
+    shlex::Quoter::new().allow_nul(true).quote(&word).expect("every byte is allowed").into()
 }
 
 /// Like [`read`], but replaces each carriage return (CR) that is not part of CRLF by a line

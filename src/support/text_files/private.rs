@@ -29,6 +29,16 @@ pub fn write(path: &Path, content: &[u8]) -> io::Result<()> {
     open(path, File::options().write(true).create(true).truncate(true))?.write_all(content)
 }
 
+/// Replaces `path` atomically and durably, so that a crash or a full disk leaves its old content.
+pub fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
+    let folder = path.parent().filter(|folder| *folder != Path::new("")).unwrap_or(Path::new("."));
+    let mut fresh = tempfile::NamedTempFile::new_in(folder)?;
+    fresh.write_all(content)?;
+    fresh.as_file().sync_all()?;
+    fresh.persist(path)?;
+    if cfg!(unix) { File::open(folder)?.sync_all() } else { Ok(()) }
+}
+
 /// Fails if every user of this machine may read or change the secrets in `file`. The file's group
 /// may have access, because containers receive their secrets that way.
 pub fn check_secrets(file: &Path) -> Result<()> {
@@ -37,7 +47,10 @@ pub fn check_secrets(file: &Path) -> Result<()> {
         .is_ok_and(|found| found.is_file() && found.permissions().mode() & 0o006 != 0)
     {
         let name = file.display();
-        anyhow::bail!("the secrets in {name} are open to all users; use `chmod o-rw {name}`");
+        anyhow::bail!(
+            "the secrets in {name} are open to all users; use `chmod o-rw {}`",
+            crate::quoted(file)
+        );
     }
     Ok(())
 }

@@ -40,6 +40,8 @@ pub(crate) use dynamo_protocol::words::hex;
 use anyhow::Context as _;
 use clap::{FromArgMatches as _, Parser, Subcommand};
 use comfy_table::{ContentArrangement, Table, presets};
+use dynamo_protocol::words::visible;
+use etcetera::base_strategy::Xdg;
 use std::ffi::OsString;
 use std::fmt::Display;
 use std::fs;
@@ -211,22 +213,24 @@ fn table<'a>(header: impl IntoIterator<Item = &'a str>) -> Table {
     table
 }
 
-/// Makes `text` safe to print on one line: escapes characters that move the cursor or change the
-/// writing direction.
-fn visible(text: &str) -> String {
-    let hides = |char: char| {
-        char.is_control()
-            || matches!(char, '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
-    };
-    let shown = |char: char| match hides(char) {
-        true => char.escape_default().to_string(),
-        false => char.to_string(),
-    };
-    text.chars().map(shown).collect()
+/// Returns the cells of a table's row, with a user's names in them made visible.
+fn cells(cells: impl IntoIterator<Item: Display>) -> Vec<String> {
+    cells.into_iter().map(|cell| visible(&cell.to_string())).collect()
+}
+
+/// Escapes the characters of `text` that a terminal would obey, except tabs and line breaks. A name
+/// from a file or a node can then not recolour or erase the output.
+fn harmless(text: impl Display) -> String {
+    let is_obeyed = |letter: char| letter < ' ' && !"\t\n\r".contains(letter);
+    let text = text.to_string();
+    if !text.contains(is_obeyed) {
+        return text;
+    }
+    Vec::from_iter(text.split('\n').map(visible)).join("\n")
 }
 
 fn say(text: impl Display) -> anyhow::Result<()> {
-    say_bytes(text.to_string().as_bytes())
+    say_bytes(harmless(text).as_bytes())
 }
 
 fn say_bytes(bytes: &[u8]) -> anyhow::Result<()> {
@@ -236,20 +240,16 @@ fn say_bytes(bytes: &[u8]) -> anyhow::Result<()> {
 
 /// Prints a line on standard error, or nothing if standard error is closed.
 fn tell(text: impl Display) {
-    let _ = writeln!(std::io::stderr(), "{text}");
+    let _ = writeln!(std::io::stderr(), "{}", harmless(text));
 }
 
 fn write(file: &Path, content: impl AsRef<[u8]>) -> anyhow::Result<()> {
     fs::write(file, content).with_context(|| format!("cannot write {}", file.display()))
 }
 
-/// Returns this program's folder within the user's folder that the XDG `variable` names. Without the
-/// variable, the user's folder is `default` in the home folder.
-fn user_folder(variable: &str, default: &str) -> Option<PathBuf> {
-    let absolute =
-        |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
-    let folder = absolute(variable).or_else(|| Some(absolute("HOME")?.join(default)))?;
-    Some(folder.join("dynamo"))
+/// Returns this program's folder within one of the user's XDG folders, which `choose` selects.
+fn user_folder(choose: fn(&Xdg) -> Option<PathBuf>) -> Option<PathBuf> {
+    Some(choose(&Xdg::new().ok()?)?.join("dynamo"))
 }
 
 /// Prints an error that came from a cluster or node, and returns exit code 1. Do not use this for

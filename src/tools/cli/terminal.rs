@@ -21,16 +21,19 @@ pub(crate) fn fitted(text: &str) -> String {
 /// Wraps one line to `columns` characters, and indents the continuation lines. A line that contains
 /// a `dynamo` command is not wrapped, so that the user can copy the command.
 fn folded(line: &str, columns: usize) -> String {
-    let indent = line.len() - line.trim_start().len();
-    let (mut rest, mut text) = (line.to_string(), String::new());
-    while !line.contains(" dynamo ")
-        && let Some((end, _)) = rest.char_indices().nth(columns)
-        && let Some(space) = rest[..end].rfind(' ').filter(|space| *space > indent + 2)
-    {
-        text += &format!("{}\n", rest[..space].trim_end());
-        rest = format!("{:indent$}  {}", "", rest[space..].trim_start());
+    if line.contains(" dynamo ") {
+        return line.into();
     }
-    text + &rest
+    let indent = &line[..line.len() - line.trim_start().len()];
+    wrapped(line.trim_start(), columns, indent, &format!("{indent}  "))
+}
+
+/// Breaks `text` at spaces into lines of at most `columns` characters. The first line begins with
+/// `head`, and the others with `indent`. A longer word stays whole.
+pub(crate) fn wrapped(text: &str, columns: usize, head: &str, indent: &str) -> String {
+    let options = textwrap::Options::new(columns).initial_indent(head).subsequent_indent(indent);
+    let options = options.break_words(false).word_splitter(textwrap::WordSplitter::NoHyphenation);
+    textwrap::fill(text, options)
 }
 
 #[cfg(test)]

@@ -117,8 +117,7 @@ fn skips_generated(matches: &ArgMatches) -> bool {
 }
 
 fn replays_traces(matches: &ArgMatches) -> bool {
-    values(matches, "files")
-        .all(|it| it.is_file() && it.extension().is_none_or(|end| end != "toml"))
+    values(matches, "files").all(|it| it.is_file() && !dynamo_text_files::has_ending(it, "toml"))
 }
 
 fn counts_faults_in_vain(matches: &ArgMatches) -> bool {
@@ -127,8 +126,14 @@ fn counts_faults_in_vain(matches: &ArgMatches) -> bool {
 }
 
 fn shows_trace(matches: &ArgMatches) -> bool {
-    let is_saved = |file: &Path| file.extension().is_some_and(|end| end == "json");
-    !is_given(matches, "from") && values(matches, "scenario").any(is_saved)
+    !is_given(matches, "from") && values(matches, "scenario").any(is_trace)
+}
+
+/// Whether `file` is a saved run and not a scenario: its name ends in `.json`, or it holds JSON.
+pub(crate) fn is_trace(file: &Path) -> bool {
+    let text = || dynamo_text_files::read(file, 64 << 20);
+    let is_json = || file.is_file() && text().is_ok_and(|text| text.trim_start().starts_with('{'));
+    dynamo_text_files::has_ending(file, "json") || is_json()
 }
 
 #[cfg(test)]

@@ -89,8 +89,9 @@ impl<'a> Connection<'a> {
     pub(crate) fn obey(&mut self, words: &[Vec<u8>]) -> Reply {
         self.gateway.counts.commands.fetch_add(1, Relaxed);
         let words: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
-        let name =
-            words[0][..words[0].len().min(32)].to_ascii_lowercase().escape_ascii().to_string();
+        let name = dynamo_protocol::words::escaped(
+            &words[0][..words[0].len().min(32)].to_ascii_lowercase(),
+        );
         reply(self.command(&name, &words[1..]))
     }
 

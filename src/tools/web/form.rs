@@ -79,8 +79,9 @@ const FIELDS: &[(&str, &str)] = &[
     ("durability", "Disk"),
 ];
 
-/// Renders the form field for the setting `key`, filled with the value from `cluster`.
-pub(crate) fn setting(key: &str, cluster: &Cluster) -> Markup {
+/// Renders the form field for the setting `key`, filled with its value in `query`, even if that is
+/// refused. If `query` has no such field, the value comes from `cluster`.
+pub(crate) fn setting(key: &str, cluster: &Cluster, query: &Query) -> Markup {
     let Some(setting) = SETTINGS.iter().find(|setting| setting.key == key) else { return html! {} };
     let label = FIELDS.iter().find(|(known, _)| *known == key).map_or(key, |(_, label)| label);
     let mut entries = cluster.settings.entries();
@@ -90,19 +91,19 @@ pub(crate) fn setting(key: &str, cluster: &Cluster) -> Markup {
         [] => Number(1, MAX_NODES.into()),
         names => Choice(names),
     };
-    Field(key, label, control, "").show(&value)
+    Field(key, label, control, "").show(query.get(key).unwrap_or(&value))
 }
 
 /// Renders the form fields for the cluster's settings, the number of faults and the message delays.
-pub(crate) fn fields(cluster: &Cluster, faults: u8, delays: &str) -> Markup {
+pub(crate) fn fields(cluster: &Cluster, query: &Query, faults: u8, delays: &str) -> Markup {
     let known: Vec<String> = (0..=MOST_FAULTS).map(|faults| faults.to_string()).collect();
     let known: Vec<(&str, &str)> = known.iter().map(|faults| (faults.as_str(), "")).collect();
     let most = "Faults in one run, at most";
     let measured = NAMES.map(|name| (name, measured_at(name)));
     let how_likely = "Delays, for \u{201c}how likely\u{201d}";
     html! {
-        (Field("nodes", "Nodes", Number(1, MAX_NODES.into()), "").show(&cluster.nodes.to_string()))
-        @for (key, _) in FIELDS { (setting(key, cluster)) }
+        (Field("nodes", "Nodes", Number(1, MAX_NODES.into()), "").show(query.get("nodes").unwrap_or(&cluster.nodes.to_string())))
+        @for (key, _) in FIELDS { (setting(key, cluster, query)) }
         (Field("faults", most, Choice(&known), "").show(&faults.to_string()))
         (Field("delays", how_likely, Choice(&measured), "").show(delays))
     }

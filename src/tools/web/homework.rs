@@ -49,7 +49,7 @@ struct Quorums {
 /// Returns the scenario `text` with N, R and W set to `values`, and everything else exactly as it
 /// was typed. Returns `None` if `text` is not valid TOML with all three settings.
 fn with_quorums(text: &str, values: [u8; 3]) -> Option<String> {
-    let Quorums { n, r, w } = toml::from_str::<File>(text).ok()?.cluster;
+    let Quorums { n, r, w } = dynamo_text_files::toml_text::read::<File>(text).ok()?.cluster;
     let mut edits = Vec::from_iter([n.span(), r.span(), w.span()].into_iter().zip(values));
     edits.sort_by_key(|(span, _)| span.start);
     let mut text = text.to_string();

@@ -65,6 +65,8 @@ const DELETES: [(&str, &str, (&str, bool)); 3] = [
 
 /// The name of the form field in the lesson about carts. Its values are the names of [`Merge`].
 const MERGE: &str = "clients-merge-by";
+/// The merge with which that lesson opens. It must not solve the first task.
+const FIRST_MERGE: Merge = Merge::ObservedRemove;
 
 /// Returns the cost that exercises ask the user to minimise: R + W, plus 1 if read repair is
 /// blocking.
@@ -113,7 +115,7 @@ pub(crate) fn lesson(query: &Query) -> Result<Markup, Refusal> {
     let cluster = lesson.cluster(query);
     let shown = cluster.clone().or_else(|_| lesson.cluster(&Query::default()))?;
     let leaves = query.get(DELETE).unwrap_or("tombstone");
-    let merge = query.get(MERGE).unwrap_or(Merge::Union.name());
+    let merge = query.get(MERGE).unwrap_or(FIRST_MERGE.name());
     let deletes = DELETES.map(|(value, about, _)| (value, about));
     Ok(html! {
         header {
@@ -128,7 +130,7 @@ pub(crate) fn lesson(query: &Query) -> Result<Markup, Refusal> {
                 div.fields { @for key in &lesson.fields {
                     @if key == DELETE { (Field(DELETE, "A delete leaves", Control::Choice(&deletes), "").show(leaves)) }
                     @else if key == MERGE { (Field(MERGE, "Clients merge by", Control::Choice(Merge::NAMES), "").show(merge)) }
-                    @else { (setting(key, &shown)) }
+                    @else { (setting(key, &shown, query)) }
                 } }
             }
             div #answers data-part aria-live="polite" {
@@ -239,7 +241,7 @@ fn deleted(query: &Query, wanted: bool, work: &mut Work<'_>) -> Result<Judged, R
 /// Checks the user's choice in the lesson about shopping carts. The suite has one scenario for each
 /// way to merge carts, and this function searches the chosen one.
 fn shopped(query: &Query, wanted: bool, work: &mut Work<'_>) -> Result<Judged, Refusal> {
-    let merge = query.get(MERGE).map_or(Ok(Merge::Union), str::parse);
+    let merge = query.get(MERGE).map_or(Ok(FIRST_MERGE), str::parse);
     let merge = merge.map_err(|_| Refusal::of(MERGE, "There is no such choice."))?;
     let name = format!("cart-{merge}");
     let report = Check::new(find(&name)?).limits(work.limits).progress(&mut *work.report).run()?;
@@ -277,7 +279,8 @@ impl Lesson {
     /// defines the others.
     fn cluster(&self, query: &Query) -> Result<Cluster, Refusal> {
         let begin = Query::parse(&format!("?{}", self.begin));
-        let chosen = self.fields.iter().filter_map(|key| Some((key, query.get(key)?)));
+        let chosen = self.fields.iter().filter(|key| query.has(key));
+        let chosen = chosen.map(|key| (key, query.get(key).unwrap_or_default()));
         chosen.fold(begin, |asked, (key, value)| asked.with(key, value)).cluster()
     }
 }

@@ -28,7 +28,7 @@ pub(crate) fn page(query: &Query) -> Result<Markup, Refusal> {
         div.beside {
             form.card data-live="promises" aria-label="The cluster" {
                 h2 { "A cluster" }
-                div.fields { (fields(&shown, faults, query.get("delays").unwrap_or(DELAYS))) }
+                div.fields { (fields(&shown, query, faults, query.get("delays").unwrap_or(DELAYS))) }
             }
             div #answers data-part aria-live="polite" {
                 @match &asked {
@@ -84,7 +84,7 @@ fn answers(query: &Query, cluster: &Cluster, faults: u8) -> Markup {
         p.summary { (cluster.promises(cluster.nodes.into())) }
         ul.promises {
             @for promise in Promise::ALL {
-                li.waiting data-long[faults > 1] data-ask=(asked("promise").with("promise", promise)) {
+                li.waiting data-long[faults > 1] data-ask=(asked("promise").with("promise", promise).with("delays", delays)) {
                     (question_of(*promise))
                 }
             }
@@ -97,7 +97,7 @@ fn answers(query: &Query, cluster: &Cluster, faults: u8) -> Markup {
         (covered(faults, html! { @for note in notes(cluster) { p { (note) } } }))
         details.small {
             summary { "In a terminal" }
-            p { code { "dynamo promises " (words::flags(cluster)) } }
+            p { code { "dynamo promises " (words::flags(cluster)) @if faults != 1 { " --faults " (faults) } } }
         }
     }
 }
@@ -140,7 +140,7 @@ pub(crate) fn promise(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refu
         return Ok(html! {});
     }
     let answer = find(promise)?;
-    let remedies = answer.remedies.iter().map(|remedy| advice(&cluster, &answer, remedy));
+    let remedies = answer.remedies.iter().map(|remedy| advice(query, &cluster, &answer, remedy));
     Ok(item(&cluster, &answer, &remedies.collect::<Vec<_>>()))
 }
 
@@ -178,8 +178,8 @@ pub(crate) fn item(cluster: &Cluster, answer: &Answer, more: &[Markup]) -> Marku
 
 /// Renders a remedy for a violated guarantee, as a link that applies the suggested settings to the
 /// form.
-fn advice(cluster: &Cluster, answer: &Answer, remedy: &Remedy) -> Markup {
-    let mut query = Query::new("promises").of_cluster(cluster);
+fn advice(asked: &Query, cluster: &Cluster, answer: &Answer, remedy: &Remedy) -> Markup {
+    let mut query = asked.ask("promises").without(&["promise"]).of_cluster(cluster);
     for (key, value) in &remedy.changes {
         query = query.with(key, value);
     }

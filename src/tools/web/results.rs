@@ -10,7 +10,7 @@ use dynamo_models::analyses::theorems::{Configuration, required};
 use dynamo_models::scenario::{Fault, FaultCounts, Property};
 use dynamo_reports::FILES as REPORTS;
 use maud::{Markup, PreEscaped, html};
-use pulldown_cmark::{Event, Options, Parser, Tag};
+use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 
 /// The guarantees in the table, with the headings of their columns.
 const COLUMNS: [(Promise, &str); 7] = [
@@ -153,15 +153,21 @@ pub(crate) fn report(query: &Query) -> Result<Markup, Refusal> {
     let found = reports().find(|(known, _)| *known == name);
     let (_, text) =
         found.ok_or_else(|| Refusal::new(format!("There is no report called {name:?}.")))?;
+    let mut is_link = false;
     let events = Parser::new_ext(text, Options::ENABLE_TABLES).map(|event| match event {
         Event::Start(Tag::Image { link_type, dest_url, title, id }) => {
             let dest_url = inlined(&dest_url).map_or(dest_url, Into::into);
             Event::Start(Tag::Image { link_type, dest_url, title, id })
         }
         Event::Start(Tag::Link { link_type, dest_url, title, id }) => {
-            let dest_url = link_to_report(name, &dest_url).map_or(dest_url, Into::into);
-            Event::Start(Tag::Link { link_type, dest_url, title, id })
+            let is_on_the_web = dest_url.contains("://").then(|| dest_url.to_string());
+            let target = link_to_report(name, &dest_url).or(is_on_the_web);
+            is_link = target.is_some();
+            // The page has no other files of the repository, so a link to one is plain text.
+            let link = |target: String| Tag::Link { link_type, dest_url: target.into(), title, id };
+            target.map(link).map_or(Event::Text("".into()), Event::Start)
         }
+        Event::End(TagEnd::Link) if !is_link => Event::Text("".into()),
         event => event,
     });
     let mut out = String::new();

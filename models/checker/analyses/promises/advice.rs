@@ -61,7 +61,7 @@ pub fn remedies(
     is_possible: &dyn Fn(&Cluster) -> bool,
     cluster: &Cluster,
     promise: Promise,
-    now: &[FaultCounts],
+    (now, most_faults): (&[FaultCounts], u8),
     limits: Limits,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Vec<Remedy> {
@@ -77,7 +77,8 @@ pub fn remedies(
         if changes.is_empty() || kept.iter().any(|kept| holds(&other, *kept) == Some(false)) {
             return None;
         }
-        let (broken_by, is_example) = broken_by(&other, promise, limits, report)?;
+        let (mut broken_by, is_example) = broken_by(&other, promise, limits, report)?;
+        broken_by.retain(|way| way.total() <= most_faults);
         let sizes = other.r.abs_diff(cluster.r).saturating_add(other.w.abs_diff(cluster.w));
         // Prefer suggestions in which fewer nodes must answer, so that majority quorums come first.
         // With W = N, for example, a single node that is down would stop all writes.

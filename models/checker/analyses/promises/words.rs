@@ -96,19 +96,12 @@ impl Answer {
             }
             None => Answer::searched(cluster, promise, most, limits, report)?,
         };
-        let mut remedies = match &answer.broken_by {
+        let remedies = match &answer.broken_by {
             Some(ways) if !ways.is_empty() && most <= 1 => {
-                super::advice::remedies(is_possible, cluster, promise, ways, limits, report)
+                super::advice::remedies(is_possible, cluster, promise, (ways, most), limits, report)
             }
             _ => Vec::new(),
         };
-        if most == 0 {
-            // The caller asks about fault-free runs, so ignore violations that need a fault. Then
-            // find the first suggestion that makes the guarantee hold, and drop all later ones.
-            remedies.iter_mut().for_each(|remedy| remedy.broken_by.retain(|way| way.is_none()));
-            let whole = remedies.iter().position(|remedy| remedy.broken_by.is_empty());
-            remedies.truncate(whole.map_or(remedies.len(), |whole| whole + 1));
-        }
         Ok(Answer { remedies, ..answer })
     }
 
@@ -192,7 +185,12 @@ impl Answer {
     /// Returns the answer as a full sentence. The sentence does not start with "yes" or "no".
     pub fn sentence(&self) -> String {
         let kept = kept(self.promise, &self.terms);
+        let keeps_hints = !self.cluster.handoff && self.cluster.quorum == Quorum::Sloppy;
         match &self.broken_by {
+            Some(ways) if !ways.is_empty() && self.promise == Promise::Converges && keeps_hints => {
+                let when = conditions(self.promise, ", for example if", ways);
+                format!("Without handoff, a hint can stay on a fallback for ever{when}.")
+            }
             None => format!("A limit came before an answer: {}", lower(&kept)),
             Some(ways) if ways.is_empty() => with_conditions(kept, &self.terms),
             Some(ways) if self.is_example => broken_when(self.promise, ", for example if", ways),

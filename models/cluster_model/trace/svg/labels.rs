@@ -2,6 +2,7 @@
 //! to the nearest free position.
 
 use super::{HEAD, MARGIN, Picture};
+use unicode_width::UnicodeWidthStr as _;
 
 /// Labels are moved in steps of this many pixels.
 const GRID: f64 = 4.0;
@@ -53,7 +54,7 @@ impl Picture<'_> {
     }
 
     pub(super) fn label_width(&self, text: &str) -> f64 {
-        self.sizes.letter.0 * text.chars().count() as f64
+        self.sizes.letter.0 * text.width() as f64
     }
 
     pub(super) fn place_labels(&mut self) {

@@ -19,7 +19,9 @@ const APPLIED: &str = ".applied.toml";
 pub(super) fn update(folder: &Path, living: Option<Plan>, plan: &Plan) -> Result<Vec<PathBuf>> {
     let applied = fs::read_to_string(folder.join(APPLIED)).unwrap_or_default();
     let before = match living {
-        Some(living) => toml::from_str(&applied).unwrap_or(living).configs(folder)?,
+        Some(living) => {
+            dynamo_text_files::toml_text::read(&applied).unwrap_or(living).configs(folder)?
+        }
         None => Vec::new(),
     };
     // Compute all edits first, and write them afterwards. A file that cannot be parsed then stops

@@ -70,7 +70,7 @@ impl Plan {
         let file = folder.join(PLAN);
         match fs::read_to_string(&file) {
             Ok(text) => {
-                let plan = toml::from_str(&text);
+                let plan = dynamo_text_files::toml_text::read(&text);
                 plan.map(Some).with_context(|| format!("{} cannot be understood", file.display()))
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -325,8 +325,7 @@ fn write(file: &Path, text: &str) -> Result<()> {
     if fs::read_to_string(file).is_ok_and(|old| old == text) {
         return Ok(());
     }
-    let fresh = file.with_extension("new");
-    let written = fs::write(&fresh, text).and_then(|()| fs::rename(&fresh, file));
+    let written = dynamo_text_files::private::replace(file, text.as_bytes());
     written.with_context(|| format!("cannot write {}", file.display()))
 }
 

@@ -112,7 +112,8 @@ impl Contexts {
         if kept.key != self.key {
             bail!("{} holds the context of key {:?}; name another", file.display(), kept.key);
         }
-        let context = unhex(&kept.context).and_then(|bytes| postcard::from_bytes(&bytes).ok());
+        let context =
+            ::hex::decode(&kept.context).ok().and_then(|bytes| postcard::from_bytes(&bytes).ok());
         let origin = Origin { cluster: kept.cluster, stores: kept.stores };
         Ok(Some(Loaded { context: context.with_context(broken)?, origin }))
     }
@@ -164,7 +165,7 @@ fn file_of_terminal(nodes: &str, key: &str) -> Option<PathBuf> {
     // tells the two terminals apart.
     let terminal = (device.dev(), device.rdev(), device.ctime(), device.ctime_nsec());
     let name = blake3::hash(format!("{terminal:?}\n{nodes}\n{key}").as_bytes()).to_hex();
-    let folder = crate::user_folder("XDG_STATE_HOME", ".local/state")?;
+    let folder = crate::user_folder(etcetera::BaseStrategy::state_dir)?;
     Some(folder.join("contexts").join(format!("{}.json", &name[..32])))
 }
 
@@ -182,9 +183,4 @@ fn remove_outdated(folder: &Path) {
             let _ = fs::remove_file(entry.path()).or_else(|_| fs::remove_dir_all(entry.path()));
         }
     }
-}
-
-fn unhex(text: &str) -> Option<Vec<u8>> {
-    let byte = |digits| u8::from_str_radix(str::from_utf8(digits).ok()?, 16).ok();
-    text.as_bytes().chunks_exact(2).map(byte).collect()
 }

@@ -1,11 +1,11 @@
 //! `dynamo keys` and `dynamo export`.
 
 use super::connect::{Contact, host};
-use super::get::escaped;
 use super::{fail, is_closed_output, say, tell};
 use crate::export::{Bytes, Export};
 use crate::{heed_interruptions, is_interrupted};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use dynamo_protocol::words::escaped;
 use dynamo_transport::inquiry::Horizons;
 use dynamo_udp::client::names::Host;
 use dynamo_udp::client::{Bulk, Key, Span};

@@ -91,7 +91,7 @@ impl ClusterArgs {
     /// Returns the user's folder for a cluster with these flags, such as `5-nodes-7400-r=1`. Its name
     /// has every setting that differs from the default, so each cluster finds its own data again.
     fn default_folder(&self) -> Result<PathBuf> {
-        let clusters = crate::user_folder("XDG_DATA_HOME", ".local/share")
+        let clusters = crate::user_folder(|xdg| Some(etcetera::BaseStrategy::data_dir(xdg)))
             .context("HOME is not set; name a folder with --data, or add --temporary")?;
         let plan = self.plan(None, &clusters)?;
         let mut name = format!("{}-nodes-{}", plan.nodes, plan.port);
@@ -245,7 +245,10 @@ fn serve(cluster: &mut LocalCluster, inbox: &Receiver<Event>, folder: &Path) -> 
                 if !cluster.is_dismissed(&name) {
                     let file = folder.join(format!("{name}.toml"));
                     tell(format_args!("{name} has exited ({}); to start it again:", how(status)));
-                    tell(format_args!("  dynamo node --config {}", file.display()));
+                    tell(format_args!(
+                        "  dynamo node --config {}",
+                        dynamo_text_files::quoted(&file)
+                    ));
                 }
                 if cluster.ended() == 0 {
                     tell("error: no node is left");

@@ -8,6 +8,7 @@ use crate::hex;
 use anyhow::{Context, Result, ensure};
 use dynamo_protocol::ids::Key;
 use dynamo_protocol::versions::Written;
+use dynamo_protocol::words::escaped;
 use dynamo_protocol::words::shortened;
 use dynamo_udp::client::Read;
 use serde_json::{Value, json};
@@ -189,14 +190,6 @@ fn write_files(folder: &Path, siblings: &[Written]) -> Result<()> {
 
 fn line(written: &Written) -> String {
     written.value.as_ref().map_or_else(|| "(deleted)".into(), |value| escaped(&value.0))
-}
-
-/// Formats a key or value as one line. Control characters and invalid UTF-8 are escaped.
-pub(super) fn escaped(bytes: &[u8]) -> String {
-    match std::str::from_utf8(bytes) {
-        Ok(text) if !text.contains('\\') && visible(text) == text => text.into(),
-        _ => bytes.escape_ascii().to_string(),
-    }
 }
 
 fn as_json(read: &Read) -> Value {

@@ -2,7 +2,6 @@
 
 use super::bulk::progress;
 use super::connect::Contact;
-use super::get::escaped;
 use super::{fail, say, tell};
 use crate::export::reconcile::{Content, Decision, Mode, Present};
 use crate::export::{Bytes, Import};
@@ -12,6 +11,7 @@ use dynamo_protocol::message::Refusal;
 use dynamo_protocol::quorum::level::Count;
 use dynamo_protocol::settings::Quorum;
 use dynamo_protocol::versions::Versioning;
+use dynamo_protocol::words::escaped;
 use dynamo_udp::client::{Bulk, Client, ClientError, Key, Read};
 use serde_json::json;
 use std::collections::BTreeSet;

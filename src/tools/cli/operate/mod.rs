@@ -36,7 +36,10 @@ fn promises(founding: &Settings, now: Replication, nodes: usize, file: &Path) ->
         false => format!(" --nodes {nodes} --n {} --r {} --w {}", now.n, now.r, now.w),
     };
     let promises = now.over(founding).promises(nodes as u32);
-    format!("{promises}\nto see why: dynamo promises --config {}{flags}", file.display())
+    format!(
+        "{promises}\nto see why: dynamo promises --config {}{flags}",
+        dynamo_text_files::quoted(file)
+    )
 }
 
 /// Prepares the process for many clients, each with its own thread. Raises the limit on open files,

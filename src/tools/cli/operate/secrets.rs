@@ -70,8 +70,5 @@ pub(crate) fn run(args: SecretsArgs) -> Result<ExitCode> {
 /// Replaces `file` atomically with `text`. Only the file's owner can read the new file.
 fn replace(folder: &Path, file: &Path, text: &str) -> std::io::Result<()> {
     std::fs::create_dir_all(folder)?;
-    let mut fresh = tempfile::NamedTempFile::new_in(folder)?;
-    fresh.write_all(text.as_bytes())?;
-    fresh.as_file().sync_all()?;
-    fresh.persist(file).map(drop).map_err(Into::into)
+    dynamo_text_files::private::replace(file, text.as_bytes())
 }

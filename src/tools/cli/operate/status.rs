@@ -396,7 +396,7 @@ fn table(all: &[(String, Option<&Status>)]) -> Table {
                 if status.faults { "on" } else { "off" }.into(),
             ],
         };
-        table.add_row(row);
+        table.add_row(crate::cells(row));
     }
     table
 }

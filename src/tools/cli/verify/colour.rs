@@ -24,10 +24,12 @@ const MARKS: [(&str, Style); 7] = [
 /// Prints the output of `check`, `promises` or `trace`, within the terminal's width, and in colour
 /// if the terminal allows it.
 pub(super) fn say_findings(text: &str) -> anyhow::Result<()> {
-    let text = crate::terminal::fitted(text);
+    let text = crate::terminal::fitted(&crate::harmless(text));
     match AutoStream::choice(&std::io::stdout()) {
         ColorChoice::Never => say(text),
-        _ => say(text.split_inclusive('\n').map(coloured).collect::<String>()),
+        _ => {
+            crate::say_bytes(String::from_iter(text.split_inclusive('\n').map(coloured)).as_bytes())
+        }
     }
 }
 

@@ -36,22 +36,8 @@ pub(super) fn hanging(head: &str, text: &str) -> String {
 }
 
 fn wrapped(head: &str, indent: usize, text: &str) -> String {
-    let (mut lines, mut column) = (head.to_string(), indent);
-    let most = usize::from(crate::terminal::width());
-    for word in text.split_whitespace() {
-        let width = word.chars().count();
-        if column > indent && column + 1 + width > most {
-            lines = format!("{}\n{:indent$}", lines.trim_end(), "");
-            column = indent;
-        }
-        if column > indent {
-            lines.push(' ');
-            column += 1;
-        }
-        lines.push_str(word);
-        column += width;
-    }
-    lines
+    let text = Vec::from_iter(text.split_whitespace()).join(" ");
+    crate::terminal::wrapped(&text, crate::terminal::width().into(), head, &" ".repeat(indent))
 }
 
 #[cfg(test)]

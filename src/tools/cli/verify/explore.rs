@@ -112,7 +112,7 @@ impl ExploreArgs {
             let missing = "nothing to explore: name a scenario, or describe a cluster, as in --n 3";
             return Ok((self.question.scenario()?.context(missing)?, None));
         };
-        let (mut scenario, saved) = if name.extension().is_some_and(|ending| ending == "json") {
+        let (mut scenario, saved) = if crate::unused::is_trace(name) {
             self.question.refuse_members("a saved run")?;
             let saved = replay_on_core(&trace::read(name)?)?;
             (saved.model.scenario().clone(), Some(saved))
@@ -120,6 +120,10 @@ impl ExploreArgs {
             (scenario_or_bug(name, &self.question)?, None)
         };
         self.question.narrow(&mut scenario)?;
+        if saved.is_some() && !self.question.with.words().is_empty() {
+            eprintln!("The saved run is not shown, because the flags change its scenario.");
+            return Ok((scenario, None));
+        }
         Ok((scenario, saved))
     }
 

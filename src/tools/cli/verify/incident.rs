@@ -39,6 +39,10 @@ pub(super) fn minimise(incident: &Incident, file: &Path) -> Result<bool> {
     };
     dynamo_text_files::private::write(file, TraceFile::of(&trace).to_json().as_bytes())
         .with_context(|| format!("cannot write {path}"))?;
-    say(format_args!("{}\nOn real nodes: dynamo replay {path}\n", text::text(&trace)))?;
+    say(format_args!(
+        "{}\nOn real nodes: dynamo replay {}\n",
+        text::text(&trace),
+        dynamo_text_files::quoted(file)
+    ))?;
     Ok(true)
 }

@@ -1,10 +1,10 @@
 //! The cluster's members, from a node's configuration file (`--config`) or from `--zones`.
 
-use super::check::commands::quoted;
 use anyhow::ensure;
 use dynamo_models::scenario::check_zone;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::ring::Member;
+use dynamo_text_files::quoted;
 use dynamo_udp::config::NodeConfig;
 use std::path::Path;
 
@@ -59,7 +59,7 @@ impl ZonesArg {
     /// `--zones`. The text begins with a space, and is empty if neither is given.
     pub(super) fn flag(&self, file: Option<&Path>) -> String {
         match file {
-            Some(file) => format!(" --config {}", quoted(&file.to_string_lossy())),
+            Some(file) => format!(" --config {}", quoted(file)),
             None if self.zones.is_empty() => String::new(),
             None => format!(" --zones {}", self.zones.join(",")),
         }

@@ -1,6 +1,5 @@
 //! `dynamo replay`: replays a trace of the model in the simulator and on real nodes.
 
-use super::check::commands::quoted;
 use super::{heed_interruptions, is_interrupted, judged, say, scenarios, tell};
 use crate::table;
 use anyhow::{Context as _, bail};
@@ -10,6 +9,7 @@ use dynamo_models::trace::json::FORMAT;
 use dynamo_models::trace::{Mismatch, Trace, TraceFile, replay_on_core};
 use dynamo_protocol::ids::NodeId;
 use dynamo_testbed::replay::{Venue, replay};
+use dynamo_text_files::quoted;
 use indicatif::{ProgressBar, ProgressStyle};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
@@ -156,7 +156,7 @@ type Run = (Option<String>, Box<dyn FnOnce() -> TraceFile>);
 
 impl ReplayArgs {
     fn runs(&self, path: &Path) -> anyhow::Result<Vec<Run>> {
-        if path.is_file() && path.extension().is_none_or(|extension| extension != "toml") {
+        if path.is_file() && !dynamo_text_files::has_ending(path, "toml") {
             let saved = |file| -> Run { (None, Box::new(move || file)) };
             return Ok(read(path)?.into_iter().map(saved).collect());
         }
@@ -166,11 +166,7 @@ impl ReplayArgs {
             crate::warn_of_zones(&model.scenario().placement.zones);
             // The command that repeats a run can refer to a built-in scenario by name, but needs
             // the path of any other scenario.
-            let name = if path.exists() {
-                quoted(&file.to_string_lossy())
-            } else {
-                Scenario::name_of(&file)
-            };
+            let name = if path.exists() { quoted(&file) } else { Scenario::name_of(&file) };
             let steps = self.steps;
             runs.extend((self.seed..self.seed + self.runs).map(|seed| -> Run {
                 let model = model.clone();
@@ -188,12 +184,10 @@ impl ReplayArgs {
 }
 
 fn read(path: &Path) -> anyhow::Result<Vec<TraceFile>> {
-    let text = super::read(path)?;
-    let mut found = Vec::new();
-    for value in serde_json::Deserializer::from_str(&text).into_iter::<Value>() {
-        let value = value.with_context(|| format!("{} is not JSON", path.display()))?;
-        collect(value, &mut found).with_context(|| format!("a trace in {}", path.display()))?;
-    }
+    let found = TraceFile::all_in(&super::read(path)?).map_err(|error| {
+        let what = if error.is_data() { "has a damaged trace" } else { "is not JSON" };
+        anyhow::Error::new(error).context(format!("{} {what}", path.display()))
+    })?;
     if let Some(other) = found.iter().find(|trace: &&TraceFile| trace.format != FORMAT) {
         bail!(
             "{} has a trace of format {}, and this version reads format {FORMAT}: create it again with `dynamo trace --save`",
@@ -208,21 +202,6 @@ fn read(path: &Path) -> anyhow::Result<Vec<TraceFile>> {
         );
     }
     Ok(found)
-}
-
-/// Collects the traces within a JSON value.
-fn collect(value: Value, found: &mut Vec<TraceFile>) -> serde_json::Result<()> {
-    match value {
-        Value::Object(object) if object.contains_key("core_version") => {
-            found.push(serde_json::from_value(Value::Object(object))?);
-            Ok(())
-        }
-        Value::Object(object) => {
-            object.into_iter().try_for_each(|(_, value)| collect(value, found))
-        }
-        Value::Array(array) => array.into_iter().try_for_each(|value| collect(value, found)),
-        _ => Ok(()),
-    }
 }
 
 impl Replayed {

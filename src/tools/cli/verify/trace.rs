@@ -140,8 +140,7 @@ pub(crate) fn run(mut args: TraceArgs) -> anyhow::Result<ExitCode> {
     let progress = &mut |now: &Progress| meter.show(now);
     let mut finder = Finder::new(args.effort.limits(args.timeout), progress);
     (finder.encoding, finder.is_quick) = (args.encoding.into(), args.effort.quick);
-    let is_saved =
-        args.scenario.as_deref().and_then(Path::extension).is_some_and(|name| name == "json");
+    let is_saved = args.scenario.as_deref().is_some_and(crate::unused::is_trace);
     let found = if args.from.is_some() || is_saved {
         question.refuse_members("a saved run")?;
         args.of_saved_run(&question, &mut finder)?

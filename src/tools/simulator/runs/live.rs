@@ -19,6 +19,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub use crate::parts::clients::Finished;
+pub use crate::world::clients::name_of_answer;
 
 const BY_HAND: usize = usize::MAX;
 

@@ -289,7 +289,8 @@ impl World {
     }
 }
 
-fn name_of_answer(answer: &Answer) -> &'static str {
+/// Returns the name under which the results count `answer`, such as `puts-stored`.
+pub fn name_of_answer(answer: &Answer) -> &'static str {
     match answer {
         Answer::Stored { .. } => "puts-stored",
         Answer::Found { .. } => "gets-found",

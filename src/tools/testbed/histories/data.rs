@@ -1,13 +1,14 @@
 //! One type for the values of both JSON and EDN, the data format of Jepsen.
 
 use clojure_reader::edn::Edn;
+use dynamo_protocol::words::escaped;
 use serde_json::Value;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Data {
     /// `null` or `nil`.
     Nothing,
-    /// Any scalar, as text. An EDN keyword loses its colon.
+    /// Any scalar, as text that is safe to print. An EDN keyword loses its colon.
     Text(String, Scalar),
     List(Vec<Data>),
     Set(Vec<Data>),
@@ -60,7 +61,7 @@ impl From<Value> for Data {
             Value::Null => Data::Nothing,
             Value::Bool(value) => Data::Text(value.to_string(), Scalar::Bare),
             Value::Number(value) => Data::Text(value.to_string(), Scalar::Bare),
-            Value::String(value) => Data::Text(value, Scalar::String),
+            Value::String(value) => Data::Text(escaped(value.as_bytes()), Scalar::String),
             Value::Array(parts) => Data::List(parts.into_iter().map(Data::from).collect()),
             Value::Object(map) => {
                 Data::Map(map.into_iter().map(|(key, value)| (key, value.into())).collect())
@@ -73,9 +74,9 @@ impl From<&Edn<'_>> for Data {
     fn from(value: &Edn<'_>) -> Data {
         match value {
             Edn::Nil => Data::Nothing,
-            Edn::Key(text) => Data::Text(text.to_string(), Scalar::Keyword),
-            Edn::Symbol(text) => Data::Text(text.to_string(), Scalar::Bare),
-            Edn::Str(text) => Data::Text(text.to_string(), Scalar::String),
+            Edn::Key(text) => Data::Text(escaped(text.as_bytes()), Scalar::Keyword),
+            Edn::Symbol(text) => Data::Text(escaped(text.as_bytes()), Scalar::Bare),
+            Edn::Str(text) => Data::Text(escaped(text.as_bytes()), Scalar::String),
             Edn::Vector(parts) | Edn::List(parts) => {
                 Data::List(parts.iter().map(Data::from).collect())
             }

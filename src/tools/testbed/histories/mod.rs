@@ -65,7 +65,7 @@ impl History {
             bytes =
                 read_all(MultiGzDecoder::new(&bytes[..]), "its gzip data is damaged or cut off")?;
         }
-        let mut records = Records::new(dynamo_text_files::decode(bytes)?)?;
+        let mut records = Records::new(dynamo_text_files::decode(&bytes)?)?;
         let (mut notes, mut caveats) = (Vec::new(), Caveats::default());
         let mut entries = entries(&mut records, &mut caveats)?;
         if records.is_cut_off {

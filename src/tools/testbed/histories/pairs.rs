@@ -62,7 +62,7 @@ fn compare(call: &Entry, answer: &Entry) -> Result<()> {
 
 fn differ(what: &str, (call, asked): (&Entry, &str), (answer, told): (&Entry, &str)) -> Result<()> {
     bail!(
-        "the call in {} has the {what} {asked:?}, but its answer in {} has {told:?}; correct one of them, or give each \
+        "the call in {} has the {what} \"{asked}\", but its answer in {} has \"{told}\"; correct one of them, or give each \
          client a `process` of its own",
         call.place_beside(answer),
         answer.place_beside(call)

@@ -14,6 +14,10 @@ use std::fmt::Display;
 /// overflow, because the EDN parser is recursive.
 const MAX_DEPTH: usize = 64;
 
+/// The fields of an event that `Entry::of` reads.
+const FIELDS: [&str; 10] =
+    ["type", "f", "final", "final?", "time", "key", "value", "values", "request", "context"];
+
 pub(super) struct Records {
     text: String,
     /// The number of bytes of `text` consumed so far.
@@ -204,10 +208,20 @@ impl Records {
 /// Parses the first EDN collection in `text`. Returns it with the offset of its end, or `None` if
 /// its closing bracket is missing.
 fn first_edn(text: &str) -> Result<Option<(Data, usize)>, String> {
-    let Some((end, marks)) = extent(text)? else { return Ok(None) };
+    let Some(Extent { end, suffixes, parts }) = extent(text)? else { return Ok(None) };
     let mut plain = text.as_bytes()[..end].to_vec();
-    marks.into_iter().for_each(|mark| plain[mark] = b' ');
-    let plain = String::from_utf8(plain).expect("ASCII was replaced by ASCII");
+    suffixes.into_iter().for_each(|suffix| plain[suffix] = b' ');
+    // The parser lacks some forms that Clojure prints, so it gets only the fields that are read.
+    let fields = || parts.chunks_exact(2).map(|pair| (pair[0].1, pair[0].0..pair[1].0, pair[1].1));
+    let is_nemesis = fields().any(|(key, _, value)| (key, value) == (":process", ":nemesis"));
+    for (key, value, _) in fields() {
+        let name = key.trim_matches([':', '"']);
+        if !(name == "process" || (!is_nemesis && FIELDS.contains(&name))) {
+            plain[value.clone()].fill(b' ');
+            plain[value.end - 1] = b'0';
+        }
+    }
+    let plain = String::from_utf8(plain).expect("whole tokens were replaced by ASCII");
     match edn::read(&plain) {
         Ok((record, _)) => Ok(Some((Data::from(&record), end))),
         Err(error) if error.code == Code::UnexpectedEOF => Ok(None),
@@ -227,10 +241,18 @@ fn is_rounded(value: &Value) -> bool {
     }
 }
 
-/// Finds the end of the first EDN record in `text`. Also returns the offsets of all big-number
-/// suffixes in it, such as the `N` of `12N`. Returns `None` if the record is not closed.
-fn extent(text: &str) -> Result<Option<(usize, Vec<usize>)>, String> {
-    let (mut open, mut marks, mut place) = (Vec::new(), Vec::new(), 0);
+/// What a scan of one EDN record has found.
+struct Extent<'t> {
+    end: usize,
+    /// The offsets of the suffixes of big numbers, such as the `N` of `12N`.
+    suffixes: Vec<usize>,
+    /// If the record is a map: the end of each key and each value, with its last token.
+    parts: Vec<(usize, &'t str)>,
+}
+
+/// Scans the first EDN record in `text`. Returns `None` if the record is not closed.
+fn extent(text: &str) -> Result<Option<Extent<'_>>, String> {
+    let (mut open, mut suffixes, mut parts, mut place) = (Vec::new(), Vec::new(), Vec::new(), 0);
     while place < text.len() {
         let token = token(&text[place..]);
         place += token.len();
@@ -244,16 +266,17 @@ fn extent(text: &str) -> Result<Option<(usize, Vec<usize>)>, String> {
             b"}" | b"]" | b")" => {
                 while open.pop().is_some_and(|it| it != Open::Collection) {}
                 if !open.contains(&Open::Collection) {
-                    return Ok(Some((place, marks)));
+                    parts.retain(|_| token == "}");
+                    return Ok(Some(Extent { end: place, suffixes, parts }));
                 }
-                end_value(&mut open);
+                parts.extend(end_value(&mut open).then_some((place, token)));
             }
             _ if token.starts_with(|it: char| it.is_whitespace() || ",;".contains(it)) => {}
             _ => {
                 let is_big =
                     matches!(token.as_bytes(), [digits @ .., b'N' | b'M'] if is_number(digits));
-                marks.extend(is_big.then_some(place - 1));
-                end_value(&mut open);
+                suffixes.extend(is_big.then_some(place - 1));
+                parts.extend(end_value(&mut open).then_some((place, token)));
             }
         }
         if open.len() > MAX_DEPTH {
@@ -272,9 +295,13 @@ enum Open {
     Discard,
 }
 
-fn end_value(open: &mut Vec<Open>) {
+/// Ends the constructs that a value completes. Returns whether the value is a part of the record
+/// itself.
+fn end_value(open: &mut Vec<Open>) -> bool {
     while open.pop_if(|it| *it == Open::Tag).is_some() {}
-    open.pop_if(|it| *it == Open::Discard);
+    let is_discarded = open.pop_if(|it| *it == Open::Discard).is_some();
+    let depth = open.iter().filter(|it| **it == Open::Collection).count();
+    !is_discarded && depth == 1 && open.last() == Some(&Open::Collection)
 }
 
 /// Returns the first EDN token of `text`: a string, a comment, a word or a delimiter. `text` must

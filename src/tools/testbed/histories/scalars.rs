@@ -25,7 +25,7 @@ pub(super) fn distinguish(entries: &mut [Entry]) -> bool {
     }
     for value in values(entries) {
         visit(value, &mut |text, scalar| match scalar {
-            Scalar::String if mixed.contains(text) => *text = format!("{text:?}"),
+            Scalar::String if mixed.contains(text) => *text = format!("\"{text}\""),
             Scalar::Keyword if mixed.contains(text) => text.insert(0, ':'),
             _ => {}
         });

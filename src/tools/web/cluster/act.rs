@@ -1,17 +1,19 @@
 //! Parses the user's command for a cluster.
 
+use super::saved::{Row, to_microseconds};
 use super::{Change, Watched};
 use crate::form::Control::{Choice, Number};
 use crate::form::Field;
 use crate::{Query, Refusal};
 use dynamo_protocol::ids::{Key, Value};
 use dynamo_protocol::message::Operation;
+use dynamo_protocol::words::visible;
 use dynamo_simulator::{Contact, Load, Mix};
 
 pub(super) const MAX_CHARS: u32 = 200;
 
 pub(super) const LOAD: [Field<'_>; 4] = [
-    Field("count", "Requests", Number(1, 100_000), "200"),
+    Field("count", "Reads and writes", Number(1, 100_000), "200"),
     Field("parallel", "At a time", Number(1, 1_000), "10"),
     Field("gets", "Reads, in percent", Number(0, 100), "50"),
     Field("keys", "Keys", Choice(KEYS), "uniform"),
@@ -75,24 +77,28 @@ fn ask(query: &Query, watched: &mut Watched, node: usize) -> Result<(), Refusal>
     };
     let key = text("key")?;
     let context = watched.answers.contexts.get(&key).cloned();
-    let (what, operation) = match query.get("operation") {
+    let at_ms = to_microseconds(watched.cluster.look().now_ms);
+    let mut row = Row { at_ms, key: key.clone(), node: Some(node), ..Row::default() };
+    let operation;
+    (row.operation, operation) = match query.get("operation") {
         Some("put") => {
-            let (value, replaces) = (text("value")?, query.get("replaces") == Some("on"));
-            let what = format!("put {key} = {value}");
-            let (context, value) = (context.filter(|_| replaces), Some(Value(value.into_bytes())));
-            (what, Operation::Put { context, value })
+            let value = Value::from(row.value.insert(text("value")?).as_str());
+            let context = context.filter(|_| query.get("replaces") == Some("on"));
+            ("put", Operation::Put { context, value: Some(value) })
         }
         Some("delete") if context.is_none() => {
             let why = "Not sent: a delete removes only what you have read: get the key first.";
             return Err(Refusal::new(why));
         }
-        Some("delete") => (format!("delete {key}"), Operation::Put { context, value: None }),
-        _ => (format!("get {key}"), Operation::Get),
+        Some("delete") => ("delete", Operation::Put { context, value: None }),
+        _ => ("get", Operation::Get),
     };
+    let value = row.value.as_ref().map_or(String::new(), |value| format!(" = {value}"));
+    let description = visible(&format!("{} {key}{value} at n{node}", row.operation));
     watched.key = Some(key.clone());
     let asked = watched.cluster.ask(node, Key::from(key.as_str()), operation);
     let ticket = asked.map_err(|why| Refusal::new(format!("Not sent: {why}.")))?;
-    watched.answers.waiting.insert(ticket, (key, format!("{what} at n{node}")));
+    watched.answers.waiting.insert(ticket, (row, description));
     Ok(())
 }
 

@@ -2,9 +2,12 @@
 //! answers.
 
 use super::Reply;
+use super::saved::{Row, to_microseconds};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{Answer, Replicas};
 use dynamo_protocol::versions::{Context, Written};
+use dynamo_protocol::words::visible;
+use dynamo_simulator::live::name_of_answer;
 use std::collections::BTreeMap;
 
 /// The maximum number of answered requests that the page shows. The same limit applies to requests
@@ -13,8 +16,10 @@ pub(crate) const MAX_ANSWERS: usize = 8;
 
 #[derive(Default)]
 pub(super) struct Answers {
-    /// The unanswered requests by their number, each as (key, description of the request).
-    pub(super) waiting: BTreeMap<u64, (String, String)>,
+    /// The unanswered requests by their number, each with its description.
+    pub(super) waiting: BTreeMap<u64, (Row, String)>,
+    /// All answered requests, for saving.
+    pub(super) finished: Vec<Row>,
     /// The answered requests, newest first.
     answered: Vec<Answered>,
     /// The context of the user's latest read of each key.
@@ -30,22 +35,36 @@ pub(crate) struct Answered {
     /// A description of the request, such as `get cart at n2`.
     pub request: String,
     pub answer: String,
-    /// The values that a get has returned.
+    /// The values that a get has returned, as they were typed.
     pub values: Vec<String>,
 }
 
 impl Answers {
-    pub(super) fn take(&mut self, replies: Vec<Reply>) {
+    /// Ends the requests that wait for `node`, which is down.
+    pub(super) fn give_up(&mut self, node: usize, now_ms: f64) {
+        let lost = self.waiting.iter().filter(|(_, (row, _))| row.node == Some(node));
+        let why = format!("n{node} went down; if this was a write, it may still appear later");
+        let replies = lost.map(|(ticket, _)| (Some(*ticket), Err(why.clone()))).collect();
+        self.take(replies, now_ms);
+    }
+
+    pub(super) fn take(&mut self, replies: Vec<Reply>, now_ms: f64) {
         for (ticket, answer) in replies {
-            let (key, request) = match ticket.map(|ticket| self.waiting.remove(&ticket)) {
+            let (mut row, request) = match ticket.map(|ticket| self.waiting.remove(&ticket)) {
                 Some(Some(asked)) => asked,
                 Some(None) => continue,
-                None => (String::new(), "the cluster".into()),
+                None => (Row::default(), "the cluster".into()),
             };
+            let key = row.key.clone();
             if let Ok(Answer::Found { context, .. } | Answer::NotFound { context, .. }) = &answer {
                 self.contexts.insert(key.clone(), context.clone());
             }
+            row.result = answer.as_ref().map_or("given-up", name_of_answer);
             let (answer, values) = in_words(answer);
+            if ticket.is_some() {
+                row.value = row.value.or((!values.is_empty()).then(|| values.join(", ")));
+                self.finished.push(Row { took_ms: to_microseconds(now_ms - row.at_ms), ..row });
+            }
             self.answered.insert(0, Answered { key, request, answer, values });
             self.answered.truncate(MAX_ANSWERS);
         }
@@ -88,11 +107,11 @@ fn stored(replicas: &Replicas) -> String {
 }
 
 fn found(siblings: &[Written]) -> (String, Vec<String>) {
-    let values: Vec<String> =
-        siblings.iter().filter_map(|written| Some(written.value.as_ref()?.to_string())).collect();
+    let stored = siblings.iter().filter_map(|written| written.value.as_ref());
+    let values = Vec::from_iter(stored.map(|value| String::from_utf8_lossy(&value.0).into_owned()));
     let deleted = match values.len() < siblings.len() {
         true => ", and a delete that had not seen it",
         false => "",
     };
-    (values.join(" and ") + deleted, values)
+    (visible(&values.join(" and ")) + deleted, values)
 }

@@ -5,7 +5,7 @@
 //! | `cluster` | the form that describes a cluster (`setup.rs`) |
 //! | `watch` | a running cluster (`view.rs`) |
 //! | `tick` | lets time pass, and shows what has changed. The page asks again and again |
-//! | `requests` | all requests of the load, as CSV or JSON |
+//! | `requests` | all finished requests, as CSV or JSON (`saved.rs`) |
 //!
 //! The command `start` starts a cluster, and `act` does something to it: a request, a fault, a load
 //! (`act.rs`).
@@ -13,6 +13,7 @@
 mod act;
 pub(crate) mod answers;
 mod numbers;
+mod saved;
 mod setup;
 mod simulated;
 mod view;
@@ -28,9 +29,10 @@ pub use dynamo_simulator::live::{Finished, Flight, NodeState};
 use dynamo_simulator::pbs::Histogram;
 use maud::{Markup, html};
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The maximum number of running clusters. Starting another one stops the oldest.
+/// The maximum number of running clusters. The page refuses to start another one.
 const MAX_CLUSTERS: usize = 3;
 
 /// A running cluster, simulated or real, that the page can observe and control. When a method
@@ -106,6 +108,8 @@ pub type StartReal = Box<dyn Fn(&Plan) -> Result<Box<dyn Running>, String> + Sen
 #[derive(Default)]
 pub struct Clusters {
     running: Mutex<BTreeMap<u64, Arc<Mutex<Watched>>>>,
+    /// The number of clusters so far. An id is never reused, so an old link opens no other cluster.
+    started: AtomicU64,
     /// A function that starts real nodes; `None` where that is impossible, as in the browser.
     real: Option<StartReal>,
 }
@@ -125,8 +129,15 @@ struct Watched {
 
 impl Watched {
     fn look(&mut self) -> Snapshot {
-        self.answers.take(self.cluster.answers());
-        self.cluster.look()
+        let mut sight = self.cluster.look();
+        self.answers.take(self.cluster.answers(), sight.now_ms);
+        for (number, node) in sight.nodes.iter_mut().enumerate().filter(|(_, node)| !node.is_up) {
+            // The node may have lost its disk, and it has lost its requests.
+            node.copies = None;
+            self.answers.give_up(number, sight.now_ms);
+        }
+        sight.finished += self.answers.finished.len() as u64;
+        sight
     }
 }
 
@@ -162,6 +173,9 @@ pub(crate) fn form(query: &Query, clusters: &Clusters) -> Markup {
 /// Starts the cluster that the command describes, and redirects the page to it.
 pub(crate) fn start(query: &Query, clusters: &Clusters) -> Result<Markup, Refusal> {
     let plan = Plan::read(query)?;
+    if locked(&clusters.running).len() >= MAX_CLUSTERS {
+        return Err(Refusal::new(format!("{MAX_CLUSTERS} clusters are running. Stop one first.")));
+    }
     let cluster = match (plan.is_real, &clusters.real) {
         (false, _) => simulated::start(&plan),
         (true, Some(start)) => start(&plan),
@@ -169,19 +183,10 @@ pub(crate) fn start(query: &Query, clusters: &Clusters) -> Result<Markup, Refusa
     };
     let cluster =
         cluster.map_err(|why| Refusal::new(format!("The cluster does not start: {why}.")))?;
-    let mut running = locked(&clusters.running);
-    // Collect the clusters to stop, and drop them only after the lock is released. Stopping real
-    // nodes is slow.
-    let mut ended = Vec::new();
-    while running.len() >= MAX_CLUSTERS {
-        ended.extend(running.pop_first());
-    }
-    let id = running.keys().last().map_or(1, |last| last + 1);
+    let id = clusters.started.fetch_add(1, Ordering::Relaxed) + 1;
     let (answers, chosen, key, ticks) = (Answers::default(), None, None, 0);
     let watched = Watched { plan, cluster, answers, chosen, key, ticks };
-    running.insert(id, Arc::new(Mutex::new(watched)));
-    drop(running);
-    drop(ended);
+    locked(&clusters.running).insert(id, Arc::new(Mutex::new(watched)));
     Ok(html! { div data-go=(Query::new("watch").with("id", id)) {} })
 }
 
@@ -222,6 +227,9 @@ pub(crate) fn act(query: &Query, clusters: &Clusters) -> Result<Markup, Refusal>
 
 pub(crate) fn requests(query: &Query, clusters: &Clusters) -> Result<String, Refusal> {
     let (_, watched) = clusters.find(query)?;
-    let finished = locked(&watched).cluster.finished();
-    Ok(numbers::file(&finished, query.get("format")))
+    let watched = locked(&watched);
+    let of_load = watched.cluster.finished().into_iter().map(saved::Row::from);
+    let mut rows = Vec::from_iter(of_load.chain(watched.answers.finished.iter().cloned()));
+    rows.sort_by(|one, other| one.at_ms.total_cmp(&other.at_ms));
+    if query.get("format") == Some("json") { saved::json(&rows) } else { saved::csv(rows) }
 }

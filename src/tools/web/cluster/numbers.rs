@@ -1,5 +1,4 @@
-//! Renders the statistics of a load: latencies, and observed and predicted stale reads. Also
-//! exports all requests as a file.
+//! Renders the statistics of a load: latencies, and observed and predicted stale reads.
 
 use super::{Finished, Plan, Snapshot};
 use dynamo_latency::{Latency, Legs};
@@ -115,25 +114,4 @@ fn prediction(plan: &Plan, times: Vec<f64>) -> Vec<f64> {
         Some(outcome.consistent().map(|(_, share)| 1.0 - share.p).collect())
     };
     predicted().unwrap_or_default()
-}
-
-/// Formats all finished requests as JSON if `format` is `json`, and as CSV otherwise.
-pub(super) fn file(finished: &[Finished], format: Option<&str>) -> String {
-    let is_json = format == Some("json");
-    let line = |Finished { at_ms, took_ms, key, is_get, result }: &Finished| {
-        let operation = if *is_get { "get" } else { "put" };
-        match is_json {
-            true => format!(
-                "{{\"at-ms\":{at_ms:.3},\"took-ms\":{took_ms:.3},\"operation\":\"{operation}\",\
-                 \"key\":\"k{key}\",\"result\":\"{result}\"}}"
-            ),
-            false => format!("{at_ms:.3},{took_ms:.3},{operation},k{key},{result}\n"),
-        }
-    };
-    let lines: Vec<String> = finished.iter().map(line).collect();
-    match (is_json, lines.is_empty()) {
-        (true, true) => "[]\n".into(),
-        (true, false) => format!("[\n{}\n]\n", lines.join(",\n")),
-        (false, _) => format!("at-ms,took-ms,operation,key,result\n{}", lines.concat()),
-    }
 }

@@ -300,11 +300,14 @@ fn answers(id: u64, watched: &Watched, sight: &Snapshot) -> Markup {
     let contact = sight.nodes.iter().position(is_there).unwrap_or(0);
     let merge = |Answered { key, values, .. }: &Answered| {
         let query = act(id, "ask").with("operation", "put").with("key", key);
+        // A field cannot hold line breaks or invalid bytes, and must not offer to store other text.
+        let is_lost = |letter: char| letter.is_control() || letter == char::REPLACEMENT_CHARACTER;
+        let both = Some(values.join(", ")).filter(|both| !both.contains(is_lost));
         html! {
             form data-do=(query.with("replaces", "on").with("node", contact)) {
                 label {
                     "The later write had not read the earlier one, so the store keeps both. Write one value for both: "
-                    input name="value" value=(values.join(", ")) maxlength="200";
+                    input name="value" value=[both] maxlength="200";
                 }
                 " " button type="submit" { "Replace both" }
             }
@@ -327,7 +330,7 @@ fn load(id: u64) -> Markup {
             div.fields.wide {
                 @for field in &LOAD { (field.show(field.3)) }
             }
-            p.small { "The others write: a client reads a key before it writes it, as for a shopping cart." }
+            p.small { "The others write. A write is often two requests: the client first reads the key, as for a shopping cart." }
             button type="submit" { "Send them" }
         }
     }

@@ -54,6 +54,7 @@ function merge(answer) {
     if (!old || old.isEqualNode(part) || old.querySelector("input:focus")) continue;
     // A button may have another name now: what kills a node starts it again.
     const place = all("[data-do]", old).indexOf(document.activeElement);
+    if (part.matches("select") && old.selectedIndex < part.length) part.value = old.value;
     old.replaceWith(part);
     if (place >= 0) all("[data-do]", part)[place]?.focus();
   }
@@ -197,9 +198,13 @@ async function written(form) {
 
 // Does what a button or a form says, and shows what has changed.
 async function act(element, form) {
-  const fields = form ? `&${await written(form)}` : "";
-  done += 1;
+  // A double click must not start two clusters.
+  if (element.dataset.do.startsWith("!start") && element.hasAttribute("aria-busy")) return;
   element.setAttribute("aria-busy", "true");
+  const fields = form ? `&${await written(form)}` : "";
+  // A part is not replaced while a field in it has the focus, so the reply would not appear.
+  if (form?.closest("[data-part]")) document.activeElement.blur();
+  done += 1;
   const answer = await ask(element.dataset.do + fields);
   element.removeAttribute("aria-busy");
   done += 1;

@@ -103,7 +103,7 @@ pub(crate) fn ahead(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusa
     let link = |it: &Conclusion| Some(world.clone().link_of(it)?.with("at", run.steps.len()));
     Ok(html! {
         ul.promises {
-            @for property in &broken { (verdict("broken", "Broken already:", property.meaning(), html! {})) }
+            @for property in &broken { (verdict("broken", "Broken already:", html! { (property) ", which demands: " (property.meaning()) }, html! {})) }
         }
         (check::list(&verdicts, &world.scenario, &link))
         p.small { (scope) }
@@ -131,7 +131,8 @@ const JOURNAL: &str = "dynamo journal";
 /// may come from `dynamo audit --from`; the page then shows a shortest run that violates one of its
 /// guarantees.
 pub(crate) fn open(query: &Query) -> Result<Markup, Refusal> {
-    let text = query.get("file").ok_or_else(|| Refusal::new("Choose a file."))?;
+    let missing = if query.has("file") { "The file is empty." } else { "Choose a file." };
+    let text = query.get("file").ok_or_else(|| Refusal::new(missing))?;
     if text.starts_with(JOURNAL) {
         return Err(Refusal::new(
             "This is the journal of a node. `dynamo audit JOURNALS --from STEP --key KEY --save FILE` writes what the \
@@ -139,16 +140,17 @@ pub(crate) fn open(query: &Query) -> Result<Markup, Refusal> {
         ));
     }
     if !text.trim_start().starts_with('{') {
-        Scenario::parse(text, "this file").map_err(|error| {
-            Refusal::new(format!("This is neither a trace file nor a scenario: {error}."))
-        })?;
-        return Ok(html! { div data-go=(Query::new("run").with("text", text)) {} });
+        // The editor shows the mistake of a scenario that cannot be parsed.
+        let page = if Scenario::parse(text, "this file").is_ok() { "run" } else { "check" };
+        return Ok(html! { div data-go=(Query::new(page).with("text", text)) {} });
     }
-    let file = TraceFile::from_json(text).map_err(|error| {
+    let refuse = |why: &dyn std::fmt::Display| {
         Refusal::new(format!(
-            "This is not a trace file, or it is damaged: {error}. `dynamo trace NAME --save FILE` writes one."
+            "This is not a trace file, or it is damaged: {why}. `dynamo trace NAME --save FILE` writes one."
         ))
-    })?;
+    };
+    let traces = TraceFile::all_in(text).map_err(|error| refuse(&error))?;
+    let file = traces.into_iter().next().ok_or_else(|| refuse(&"it holds no run"))?;
     let run = match replay_on_core(&file) {
         Ok(run) => run,
         Err(ref mismatch @ Mismatch::OtherVersion { ref stored_steps, .. }) => {

@@ -197,11 +197,16 @@ fn text(plan: &Plan, estimate: Option<(u64, u64)>) -> String {
     let mut moved = table(["from", "to", "ranges", "of the ring"]);
     for ((from, to), what) in &plan.moves {
         let ranges = what.ranges.to_string();
-        moved.add_row([plan.name(*from), plan.name(*to), ranges, percent(what.share)]);
+        moved.add_row(crate::cells([
+            plan.name(*from),
+            plan.name(*to),
+            ranges,
+            percent(what.share),
+        ]));
     }
     let mut balance = table(["node", "owns before", "after"]);
     for (name, before, after) in balances(plan) {
-        balance.add_row([name, owned(before), owned(after)]);
+        balance.add_row(crate::cells([name, owned(before), owned(after)]));
     }
     let about = match estimate {
         Some((objects, bytes)) => format!(", about {objects} objects with {bytes} bytes of values"),
@@ -228,7 +233,7 @@ fn resize_text(plan: &Plan, [old, new]: [Replication; 2], about: &str) -> String
     for node in BTreeSet::from_iter(loads.iter().flat_map(BTreeMap::keys)) {
         let shown = |load: &u128| percent(share(*load));
         let [before, after] = loads.each_ref().map(|all| all.get(node).map_or("-".into(), shown));
-        stores.add_row([plan.name(*node), before, after]);
+        stores.add_row(crate::cells([plan.name(*node), before, after]));
     }
     format!(
         "{new} instead of {old}\n{warning}every owner fetches its keys from all other owners{about}\n{stores}"

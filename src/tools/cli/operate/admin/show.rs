@@ -25,7 +25,7 @@ impl Admin {
         let mut rows = table(["node", "id", "address", "weight", "zone", "owns", "seems"]);
         let shares = ownership(members.membership.current());
         for member in members.membership.members() {
-            rows.add_row([
+            rows.add_row(crate::cells([
                 member.name.clone(),
                 member.id.to_string(),
                 member.address.clone(),
@@ -33,7 +33,7 @@ impl Admin {
                 member.zone.clone().unwrap_or("-".into()),
                 owned(shares.get(&member.id).copied()),
                 seems(&status, &members, member).into(),
-            ]);
+            ]));
         }
         let membership = &members.membership;
         let hash = LayoutHash::of_layout(membership.current());
@@ -86,7 +86,7 @@ impl Admin {
                 &member.name,
                 &address.map_or_else(|| member.address.clone(), |it| it.to_string()),
             );
-            rows.add_row([name, address, answers, &layout]);
+            rows.add_row(crate::cells([name, address, answers, &layout]));
             let is_there = answers == "yes";
             list.push(json!({ "node": name, "address": address, "answers": is_there, "version": version }));
         }
@@ -104,7 +104,12 @@ impl Admin {
             let share = shares.get(&member.id).copied();
             let fair = f64::from(member.weight) / total;
             let (name, weight) = (&member.name, member.weight);
-            rows.add_row([name.clone(), weight.to_string(), owned(share), percent(fair)]);
+            rows.add_row(crate::cells([
+                name.clone(),
+                weight.to_string(),
+                owned(share),
+                percent(fair),
+            ]));
             let (partitions, share) = share.unwrap_or_default();
             list.push(json!({ "node": name, "weight": weight, "partitions": partitions, "share": share, "fair": fair }));
         }
@@ -121,7 +126,7 @@ impl Admin {
             let name = |node: NodeId| members.name_of(node);
             let owners: Vec<String> = found.primaries().iter().copied().map(name).collect();
             let fallbacks: Vec<String> = found.fallbacks().map(name).collect();
-            rows.add_row([visible(key), owners.join(" "), fallbacks.join(" ")]);
+            rows.add_row(crate::cells([visible(key), owners.join(" "), fallbacks.join(" ")]));
             list.push(json!({ "key": key, "owners": owners, "fallbacks": fallbacks }));
         }
         self.print(&json!({ "keys": list }), &format!("{rows}\n"))
@@ -145,7 +150,7 @@ impl Admin {
             };
             let merged: Vec<String> =
                 merged.into_iter().flatten().map(|node| members.name_of(node)).collect();
-            rows.add_row([member.name.clone(), state.into(), merged.join(" ")]);
+            rows.add_row(crate::cells([member.name.clone(), state.into(), merged.join(" ")]));
             list.push(
                 json!({ "node": member.name, "state": state.replace(' ', "-"), "merged": merged }),
             );
@@ -160,14 +165,14 @@ impl Admin {
         let mut code = ExitCode::SUCCESS;
         for (member, status) in self.everybody(&members)? {
             let Some(its) = status.and_then(|status| status.members) else {
-                rows.add_row([&member.name, "no answer", ""]);
+                rows.add_row(crate::cells([&member.name, "no answer", ""]));
                 list.push(json!({ "node": member.name, "answers": false }));
                 code = ExitCode::FAILURE;
                 continue;
             };
             for (home, count) in &its.hints {
                 let home = members.name_of(*home);
-                rows.add_row([&member.name, &home, &count.to_string()]);
+                rows.add_row(crate::cells([&member.name, &home, &count.to_string()]));
                 list.push(json!({ "node": member.name, "for": home, "hints": count }));
             }
         }

@@ -103,7 +103,7 @@ fn text(study: &Study, points: &[Point]) -> String {
             row.extend(point.paper.map(|paper| format!("{:.2}", paper[index])));
         }
         row.push(study.owners(point.tokens).to_string());
-        table.add_row(row);
+        table.add_row(crate::cells(row));
     }
     format!(
         "{table}\nEfficiency: the mean load of a node over that of the hottest one, if all keys are \

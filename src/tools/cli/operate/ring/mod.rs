@@ -290,14 +290,14 @@ fn place_table(places: &[Place], some_down: bool) -> String {
     for place in places {
         let stand_ins = place.stand_ins.iter().map(|it| format!("{} for {}", it.node, it.r#for));
         let row = [
-            visible(&place.key),
+            place.key.clone(),
             place.position.clone(),
             place.owners.join(" "),
             place.fallbacks.join(" "),
             place.healthy.join(" "),
             stand_ins.collect::<Vec<_>>().join(", "),
         ];
-        table.add_row(row.into_iter().take(columns));
+        table.add_row(crate::cells(&row[..columns]));
     }
     table.to_string()
 }

@@ -25,14 +25,14 @@ pub(super) fn ownership_table(named: &NamedRing) -> String {
     let total: f64 = named.members.iter().map(|member| f64::from(member.weight)).sum();
     let mut table = table(["node", "weight", "zone", "owns", "fair share", "stores"]);
     for (member, (first, stored)) in named.members.iter().zip(first_and_stored(named)) {
-        table.add_row([
+        table.add_row(crate::cells([
             member.name.clone(),
             member.weight.to_string(),
             member.zone.clone().unwrap_or("-".to_string()),
             percent(first),
             percent(f64::from(member.weight) / total),
             percent(stored),
-        ]);
+        ]));
     }
     let legend = "A node owns the keys whose first replica it has, and stores the keys of which it has any replica.";
     format!("{table}\n{legend}{}", crowding(named))
@@ -83,12 +83,12 @@ pub(super) fn owners_up_table(named: &NamedRing, down: &[NodeId]) -> String {
     }
     let mut table = table(["owners up", "keys"]);
     for (up, keys) in owners_up(named, down) {
-        table.add_row([format!("{up} of {}", named.ring.n()), percent(keys)]);
+        table.add_row(crate::cells([format!("{up} of {}", named.ring.n()), percent(keys)]));
     }
     let names = Vec::from_iter(down.iter().map(|node| named.name(*node)));
     let mut load = crate::operate::table(["node", "serves", "as a fallback"]);
     for (node, (all, extra)) in serving(named, down) {
-        load.add_row([named.name(node), percent(all), percent(extra)]);
+        load.add_row(crate::cells([named.name(node), percent(all), percent(extra)]));
     }
     format!(
         "\n\nWith {} down:\n{table}\n{load}\nFallbacks serve only with sloppy quorums.",
@@ -155,7 +155,12 @@ pub(super) fn moves_table(before: &NamedRing, after: &NamedRing) -> String {
             Some(_) => Vec::from_iter(ranges.iter().map(interval)).join(" "),
             None => ranges.len().to_string(),
         };
-        table.add_row([after.name(from), after.name(to), percent(total(&ranges)), listed]);
+        table.add_row(crate::cells([
+            after.name(from),
+            after.name(to),
+            percent(total(&ranges)),
+            listed,
+        ]));
     }
     let joiner = after.name(NodeId(before.members.len() as u64));
     format!("\n\nWhen {joiner} joins, these replicas move:\n{table}")

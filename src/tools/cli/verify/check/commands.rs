@@ -6,9 +6,10 @@ use dynamo_models::check::Conclusion;
 use dynamo_models::scenario::is_calm;
 use dynamo_models::scenario::{Choice, Property, Scenario};
 use dynamo_models::why::Reason;
+use dynamo_text_files::quoted;
 
 pub(super) fn this_and(options: &str) -> String {
-    format!("{} {options}", command(std::env::args().skip(1)))
+    format!("{} {options}", command(arguments()))
 }
 
 /// Returns this process's command line with `--seed` set to `seed`. Removes the flags that specify
@@ -121,7 +122,7 @@ fn of_goal(args: &CheckArgs, named: &Named, property: Option<Property>, name: &s
 }
 
 fn this_without(flags: &[&str]) -> String {
-    let all = Vec::from_iter(std::env::args().skip(1));
+    let all = Vec::from_iter(arguments());
     let words = flags.iter().fold(all, |words, flag| without(words.into_iter(), flag).collect());
     command(words.into_iter())
 }
@@ -135,7 +136,7 @@ pub(super) fn steps(args: &CheckArgs, named: &Named, property: Property) -> Stri
             format!("dynamo trace {scenario} --property {property}{delays}")
         }
         None => {
-            let words = without(std::env::args().skip(1), "--property").filter(|it| it != "--json");
+            let words = without(arguments(), "--property").filter(|it| it != "--json");
             format!("{} --property {property}", command(words))
         }
     }
@@ -149,13 +150,9 @@ fn command(words: impl Iterator<Item = String>) -> String {
         .fold("dynamo".into(), |command, word| format!("{command} {}", quoted(&word)))
 }
 
-/// Quotes a word for a shell, if necessary.
-pub(in crate::verify) fn quoted(word: &str) -> String {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./=,:@%+".contains(c);
-    match !word.is_empty() && word.chars().all(is_plain) {
-        true => word.into(),
-        false => format!("'{}'", word.replace('\'', r"'\''")),
-    }
+/// The words of this process's command line, without the program's name.
+fn arguments() -> impl Iterator<Item = String> {
+    std::env::args_os().skip(1).map(|word| word.to_string_lossy().into())
 }
 
 /// Removes `flag` and its value from a command line, in both forms: `FLAG VALUE` and `FLAG=VALUE`.
@@ -178,6 +175,6 @@ mod tests {
     fn a_command_can_be_pasted_and_asks_one_property() {
         let words = "check --n 3 --property regular --title a'b --property=converges --r 1";
         let words = without(words.split(' ').map(String::from), "--property");
-        assert_eq!(command(words), r"dynamo check --n 3 --title 'a'\''b' --r 1");
+        assert_eq!(command(words), r#"dynamo check --n 3 --title "a'b" --r 1"#);
     }
 }

@@ -128,10 +128,11 @@ impl Question {
     pub(in crate::verify) fn load(&self, file: &Path) -> anyhow::Result<Scenario> {
         let Some(replacement) = self.replacement()? else { return scenarios::load(file) };
         // The scenario is parsed with the new cluster, because its other tables may name zones.
-        let mut root: toml::Table = match scenarios::text(file)?.parse() {
-            Ok(root) => root,
-            Err(error) => return scenarios::load(file).and(Err(error.into())),
-        };
+        let mut root: toml::Table =
+            match dynamo_text_files::toml_text::read(&scenarios::text(file)?) {
+                Ok(root) => root,
+                Err(error) => return scenarios::load(file).and(Err(error.into())),
+            };
         let own = root.remove("cluster").and_then(|cluster| cluster.try_into().ok());
         let mut cluster: toml::Table = own.unwrap_or_default();
         cluster.retain(|key, _| {
@@ -279,12 +280,7 @@ fn faults_help() -> String {
 
 /// Parses `512MiB`; a bare number is bytes.
 pub(crate) fn bytes(text: &str) -> Result<u64, String> {
-    let units = [("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10), ("", 1_u64)];
-    let mut parts = units.iter().filter_map(|(name, unit)| Some((text.strip_suffix(name)?, unit)));
-    let bytes = parts
-        .next()
-        .and_then(|(digits, unit)| digits.trim().parse::<u64>().ok()?.checked_mul(*unit));
-    bytes.ok_or("write a size as in 512MiB or 4GiB".into())
+    parse_size::parse_size(text).map_err(|_| "write a size as in 512MiB or 4GiB".into())
 }
 
 /// Parses `30s`, `5m` or `1h`; a bare number is seconds.

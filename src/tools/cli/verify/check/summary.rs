@@ -216,7 +216,7 @@ fn next(args: &CheckArgs, reports: &[Checked]) -> String {
     let preferred = folders().find(|folder| *folder == "hints").or_else(|| folders().next());
     let example = preferred.and_then(topic).map(|topic| {
         let (scenario, property) = topic.example;
-        format!("dynamo trace {scenario} --property {property}")
+        format!("dynamo trace {} --property {property}", dynamo_text_files::quoted(scenario))
     });
     let refuted = |(named, report): &Checked| {
         let mut findings = report.properties().iter();

@@ -5,6 +5,7 @@ use crate::report::suite::{Checked, cell};
 use comfy_table::{CellAlignment, Table, presets};
 use dynamo_models::scenario::Property;
 use std::iter::once;
+use unicode_width::UnicodeWidthStr as _;
 
 const ABOUT: &str = "holds: in every run within the bounds. A number: refuted, after this many actions. \
     -: not asked.\n?: inconclusive, a limit came first. !: not as expected. holds/2: with up to 2 delays.\n\
@@ -80,6 +81,6 @@ impl Column {
     /// The width, including the space after the column.
     fn width(&self) -> usize {
         let texts = self.heading.iter().chain(&self.cells);
-        texts.map(|text| text.chars().count()).max().unwrap_or(0) + 1
+        texts.map(|text| text.width()).max().unwrap_or(0) + 1
     }
 }

@@ -105,7 +105,7 @@ pub(crate) fn run(args: PbsArgs) -> anyhow::Result<ExitCode> {
     let legs = dynamo_latency::legs(name)?;
     let sources: BTreeSet<_> =
         [&legs.w, &legs.a, &legs.r, &legs.s].iter().flat_map(|it| it.sources()).collect();
-    let is_one_table = !sources.is_empty() && !name.ends_with(".toml");
+    let is_one_table = !sources.is_empty() && !dynamo_text_files::has_ending(name, "toml");
     let (legs, name) = match args.local {
         true => (legs.with_local_coordinators(), format!("{name} (local coordinators)")),
         false => (legs, name.clone()),

@@ -7,7 +7,6 @@ mod promised;
 mod service;
 mod text;
 
-use super::check::commands::quoted;
 use super::{cores, heed_interruptions, is_interrupted, judged, say};
 use crate::settings::SettingFlags;
 use anyhow::{Context as _, bail};
@@ -15,6 +14,7 @@ use clap::Args;
 use dynamo_server::cluster::ClusterTable;
 use dynamo_simulator::sweep_until;
 use dynamo_simulator::{Outcome, Property, Refine, Seeds, Shard, Simulation, Sum};
+use dynamo_text_files::quoted;
 use dynamo_udp::config::NodeConfig;
 use indicatif::ProgressBar;
 use std::num::NonZeroUsize;
@@ -145,7 +145,7 @@ impl SimulateArgs {
     /// Returns the words of the command line that name the setup, each after a space.
     fn source(&self) -> String {
         let path = |flag: &str, file: &Option<PathBuf>| match file {
-            Some(file) => format!("{flag} {}", quoted(&file.to_string_lossy())),
+            Some(file) => format!("{flag} {}", quoted(file)),
             None => String::new(),
         };
         path("", &self.file) + &path(" --config", &self.config) + &self.settings.words()
@@ -204,8 +204,9 @@ fn smaller(simulation: &Simulation, seed: u64, file: &Path) -> anyhow::Result<Ex
     })?;
     progress.finish_and_clear();
     let Some((smaller, seed)) = shrunk else { bail!("the run of seed {seed} cannot be repeated") };
-    let path = file.display();
-    let head = format!("# Violates {property}: dynamo simulate {path} --seed {seed}\n");
+    let path = quoted(file);
+    let again = format!("dynamo simulate {path} --seed {seed}");
+    let head = format!("# Violates {property}: {}\n", crate::visible(&again));
     std::fs::write(file, head + &smaller.to_toml()?)
         .with_context(|| format!("cannot write {path}"))?;
     let requests = smaller.run(seed)?.requests;
@@ -215,8 +216,7 @@ fn smaller(simulation: &Simulation, seed: u64, file: &Path) -> anyhow::Result<Ex
     };
     let (requests, faults) = (of(requests, "request"), smaller.faults.events.len() as u64);
     say(format_args!(
-        "{property} is violated by {requests} and {}; see it again:\n  \
-         dynamo simulate {path} --seed {seed}\n",
+        "{property} is violated by {requests} and {}; see it again:\n  {again}\n",
         of(faults, "fault"),
     ))?;
     Ok(ExitCode::FAILURE)

@@ -41,7 +41,7 @@ fn head(sum: &Sum) -> String {
         (false, true) => format!(", {} of {of} shares", shards.len()),
     };
     let cluster = &setup.cluster;
-    let title = if setup.title.is_empty() { "a cluster" } else { &setup.title };
+    let title = crate::visible(if setup.title.is_empty() { "a cluster" } else { &setup.title });
     format!(
         "{title}: {} nodes, N={} R={} W={}\n{} runs, {seeds}{some}: {} requests in {:.1} simulated \
          minutes, {} packets",
