@@ -5,7 +5,8 @@ use crate::support::{Ended, command, finish};
 use serde_json::Value;
 use std::process::{Command, Stdio};
 
-const QUESTION: &[&str] = &["--n", "2", "--r", "1", "--w", "1"];
+const QUESTION: &[&str] =
+    &["--n", "2", "--r", "1", "--w", "1", "--quorum", "strict", "--anti-entropy", "off"];
 
 fn check(arguments: &[&str]) -> Command {
     let mut command = command("check");
@@ -52,7 +53,7 @@ fn one_property_of_a_file_can_be_checked() {
         let asked: Vec<_> = line["properties"].as_array().expect("a list").iter().collect();
         let names: Vec<_> = asked.iter().map(|property| &property["name"]).collect();
         assert_eq!(names, ["unique-dots", "monotonic-reads"]);
-        assert_eq!(asked[0]["expected"], Value::Null);
+        assert_eq!(asked[0]["expected"], "holds");
         assert_eq!(asked[1]["expected"], "refuted");
     }
 }
@@ -80,7 +81,7 @@ fn flags_cover_all_settings_of_failure_handling() {
 #[test]
 fn contradictory_settings_are_refused() {
     for (flags, said) in [
-        ("--n 1 --faults partitions=1", "a partition splits the nodes in two sides"),
+        ("--n 1 --nodes 1 --faults partitions=1", "a partition splits the nodes in two sides"),
         ("--n 3 --faults disks=1", "timeouts, disk-losses, partitions"),
         ("--n 3 --quorum slopy", "a similar value exists: 'sloppy'"),
         ("--n 3 --reap maybe", "[possible values: "),
@@ -106,7 +107,7 @@ fn other_engines_give_a_second_opinion() {
     let flags = ["--property", "read-your-writes", "--property", "regular", "--json", "--engine"];
     let json = |engine: &str| -> Value {
         let (code, stdout, stderr) = run(&[QUESTION, &flags, &[engine]].concat());
-        assert_eq!(code, Some(0), "{engine}: {stderr}");
+        assert_eq!(code, Some(1), "{engine}: {stderr}");
         serde_json::from_str(&stdout).expect("one JSON object")
     };
     let verdicts = |line: &Value| -> Vec<(Value, Value)> {
@@ -296,7 +297,7 @@ fn a_search_gets_further_on_disk() {
 
 #[test]
 fn a_limit_starts_no_check_of_another_scenario() {
-    let large = ["--n", "2", "--r", "1", "--w", "1", "--faults", "crashes=3,drops=3,timeouts=3"];
+    let large = [QUESTION, &["--faults", "crashes=3,drops=3,timeouts=3"]].concat();
     let (code, stdout, stderr) = run(&[&large[..], &["--max-states", "800", "--json"]].concat());
     assert_eq!(code, Some(2), "{stderr}");
     let line: Value = serde_json::from_str(&stdout).expect("one JSON object");
@@ -360,17 +361,12 @@ fn each_verdict_of_a_large_scenario_names_its_search() {
 }
 
 #[test]
-fn the_first_lines_give_the_command_that_checks_what_a_cluster_runs() {
-    for flags in ["", "--table", "--nodes 2", "--quorum sloppy", "--anti-entropy on"] {
-        let flags = format!("--n 2 --property regular {flags}");
-        let (_, stdout, _) = run(&Vec::from_iter(flags.split_whitespace()));
-        let lines = Vec::from_iter(stdout.lines());
-        assert!(lines[0].ends_with("To check what `dynamo cluster` runs:"), "{stdout}");
-        let (code, stdout, stderr) = run(&Vec::from_iter(lines[1].split_whitespace().skip(2)));
-        assert_eq!(code, Some(0), "{stderr}");
-        assert!(stdout.contains("sloppy quorum") && stdout.contains("anti-entropy on"), "{stdout}");
-        assert!(!stdout.contains("`dynamo cluster`"), "{stdout}");
-    }
+fn flags_describe_the_cluster_that_real_nodes_form() {
+    let flags = "--n 3 --r 2 --w 2 --nodes 5 --faults crashes=1 --property regular";
+    let (code, stdout, _) = run(&Vec::from_iter(flags.split_whitespace()));
+    assert!(code == Some(1) && stdout.contains("regular is refuted"), "{stdout}");
+    let (_, printed, _) = run(&["--n", "3", "--print"]);
+    assert!(printed.contains("quorum = \"sloppy\"") && printed.contains("anti-entropy = \"on\""));
 }
 
 #[test]

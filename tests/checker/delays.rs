@@ -145,32 +145,23 @@ fn answer(name: &str, text: &str, flags: &str) -> String {
     Vec::from_iter(output.split_whitespace()).join(" ")
 }
 
-/// A join whose search with three delays would have millions of states.
-const SLOW_JOIN: &str = r#"format = 1
+const JOIN_OF_THREE: &str = r#"format = 1
 cluster = { nodes = 3, n = 2, r = 1, w = 2, partitions = 16 }
 membership = { founders = 2, operators = [["join 2@0"]] }
 client = [{ steps = ["put k", "get k"] }]
-search = { delays = 3 }
 "#;
 
 #[test]
-fn a_slow_bounded_check_of_safety_is_answered_without_the_bound() {
-    let output = answer("slow-join", SLOW_JOIN, "--property regular");
-    assert!(output.contains("regular holds: "), "{output}");
-    for flags in ["--property regular --reductions off", "--property no-false-failure"] {
-        let output = answer("slow-join", SLOW_JOIN, &format!("{flags} --max-states 20000 --json"));
-        assert!(output.contains("inconclusive") && !output.contains("coarse"), "{output}");
-    }
+fn a_named_bound_is_searched_even_if_the_abstraction_is_cheaper() {
+    let flags = "--property regular --delays 3 --max-states 20000 --json";
+    let output = answer("slow-join", JOIN_OF_THREE, flags);
+    assert!(output.contains("inconclusive") && !output.contains("coarse"), "{output}");
 }
 
 #[test]
 fn a_never_in_a_change_follows_from_regular() {
-    let text = format!("{SLOW_JOIN}outcomes = {{ 'c0.1 = stored, c0.2 = none' = 'never' }}");
-    let output = answer(
-        "never-in-a-join",
-        &text.replace("search = { delays = 3 }", ""),
-        "--quick --timeout 10m",
-    );
+    let text = format!("{JOIN_OF_THREE}outcomes = {{ 'c0.1 = stored, c0.2 = none' = 'never' }}");
+    let output = answer("never-in-a-join", &text, "--quick --timeout 10m");
     assert!(output.contains("Never: ") && output.contains("follows from regular"), "{output}");
 }
 

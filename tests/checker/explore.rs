@@ -265,7 +265,7 @@ fn a_property_that_the_engine_cannot_decide_does_not_hold() {
 
 #[test]
 fn a_cluster_can_be_given_by_flags() {
-    let page = Page::open(Path::new(""), "--n 2 --r 1 --w 2 --timeout 1h");
+    let page = Page::open(Path::new(""), "--n 2 --r 1 --w 2 --quorum strict --timeout 1h");
     page.counterexample("available-writes");
     assert_eq!(page.verdict("available-reads").0, "✓ Holds");
 }

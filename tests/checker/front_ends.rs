@@ -91,10 +91,11 @@ fn cases() -> &'static [(PathBuf, Vec<Conclusion>)] {
             cases.push((file, expected));
         }
         let verdicts = [": refuted", ": holds, but", ": possible", ": never", ": reached"];
-        let reversed = ["never, but it is possible with", "holds, but it is refuted with"];
         let caveats =
             ["tried only with", "pinned keys", "Real nodes do more", "all siblings", "no hints"];
-        assert_says(&said, [&verdicts[..], &reversed, &caveats].concat());
+        assert_says(&said, [verdicts, caveats].concat());
+        assert_says(&said, ["In this run, the key has the owners"]);
+        assert!(!said.contains("but it is refuted") && !said.contains("but it is possible"));
         cases
     });
     &CASES

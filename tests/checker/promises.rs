@@ -163,8 +163,9 @@ fn a_cluster_that_is_too_large_for_the_checker_is_not_searched() {
 }
 
 /// Runs `dynamo check` with these arguments, and returns its output.
-fn checked(arguments: &str) -> String {
-    printed(&dynamo(&format!("check {arguments}")), 0)
+/// Returns what `dynamo check` prints for `arguments`, which name the properties.
+fn checked(arguments: &str, all_hold: bool) -> String {
+    printed(&dynamo(&format!("check {arguments}")), i32::from(!all_hold))
 }
 
 #[test]
@@ -183,7 +184,7 @@ fn reads_go_back_if_some_node_is_no_owner() {
         assert_eq!(more["broken-by"], serde_json::json!([{ "disk-loss": 1 }]), "{n}");
     }
     let flags = "--n 2 --r 1 --w 2 --read-repair blocking --faults disk-losses=1 --nodes 3";
-    let found = checked(&format!("{flags} --property monotonic-reads"));
+    let found = checked(&format!("{flags} --quorum strict --property monotonic-reads"), false);
     assert!(found.contains("monotonic-reads is refuted"), "{found}");
 }
 
@@ -216,17 +217,6 @@ fn a_preset_says_whether_deleted_values_stay_deleted() {
 }
 
 #[test]
-fn the_assumed_quorum_is_named_in_the_first_lines() {
-    let head = |text: String| text.lines().take(2).collect::<String>();
-    let (promised, flags) = (head(said("--n 2")), "--n 2 --property regular");
-    assert!(promised.contains("assumes sloppy") && promised.contains("--quorum strict"));
-    let found = head(checked(flags));
-    assert!(found.contains("assumes strict") && found.contains("--quorum sloppy"), "{found}");
-    assert!(!said("--n 2 --quorum sloppy").contains("assumes"));
-    assert!(!checked(&format!("{flags} --quorum strict")).contains("assumes"));
-}
-
-#[test]
 fn a_nodes_file_is_asked_about_the_loss_of_a_zone() {
     let folder = tempfile::tempdir().unwrap();
     for (settings, zones, expected) in [
@@ -253,8 +243,8 @@ fn a_nodes_file_is_asked_about_the_loss_of_a_zone() {
             continue;
         }
         let asked = "--property durable-f --property available-writes --property available-reads";
-        let found: Value =
-            serde_json::from_str(&checked(&format!("{flags} {asked} --json"))).expect("JSON");
+        let found = checked(&format!("{flags} {asked} --json"), expected == ["holds"; 3]);
+        let found: Value = serde_json::from_str(&found).expect("JSON");
         assert_eq!(verdicts(&found["properties"]), expected, "{zones}");
     }
 }

@@ -17,7 +17,8 @@ const THREE: &str = "nodes = 3, n = 2, r = 1, w = 1";
 #[test]
 fn a_put_survives_one_of_seven_nodes_down_but_not_two() {
     for (down, verdict) in [("1", "never"), ("2", "possible"), ("[5, 6]", "never")] {
-        let rest = format!("faults.down = {down};outcomes.'c0.1 = failed' = '?'");
+        let keys = if down == "[5, 6]" { "search.keys = 'pinned'" } else { "" };
+        let rest = format!("faults.down = {down};outcomes.'c0.1 = failed' = '?';{keys}");
         let scenario = parse(SEVEN, "put k", &rest).unwrap();
         assert_eq!(Scenario::parse(&scenario.to_toml(), "t").unwrap(), scenario);
         for encoding in [Encoding::Cluster, Encoding::Actor] {
@@ -39,6 +40,7 @@ fn a_put_survives_one_of_seven_nodes_down_but_not_two() {
     }
     let anywhere = "faults.down = ['n5', 'n6'];search.keys = 'anywhere'";
     assert!(is_possible(SEVEN, "put k", anywhere, "c0.1 = failed"));
+    assert!(is_possible(SEVEN, "put k", "faults.down = [5, 6]", "c0.1 = failed"));
 }
 
 /// Compares the checker with simple arithmetic: a put can fail exactly if fewer than W of the nodes

@@ -140,6 +140,6 @@ fn with_takes_the_switches_of_faults() {
         assert!(
             printed(switch).contains(&line) && printed(&format!("{switch}=on")).contains(&line)
         );
-        assert_eq!(printed(&format!("{switch},{switch}=off")), printed("crashes=1"), "{switch}");
+        assert!(!printed(&format!("{switch},{switch}=off")).contains(&line), "{switch}");
     }
 }

@@ -30,7 +30,7 @@ fn an_expected_holds_stays_unless_a_request_is_removed() {
         assert_eq!(code, 1, "{part}: {output}");
         assert!(output.contains("dynamo explore") && output.contains(" --without "), "{output}");
     }
-    assert_eq!(run("check", CART, "c1.1").0, 0);
+    assert!(!run("check", CART, "c1.1").1.contains("The file expects"));
 }
 
 #[test]

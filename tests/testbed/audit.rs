@@ -342,8 +342,9 @@ fn a_core_that_deviates_from_the_proved_model_is_found_although_the_node_conform
     assert_eq!((code, &said["nodes"][0]["result"]), (Some(1), &"conforms".into()), "{said:#}");
     assert_eq!(said["refinement"]["first-deviation"]["number"], 3, "{said:#}");
     let text = String::from_utf8(run(folder.path(), &[]).stdout).unwrap();
-    assert!(text.starts_with("Differs: n0 took a step that the proved model forbids."), "{text}");
-    assert!(run(folder.path(), &["--no-refinement"]).status.success());
+    assert!(text.starts_with("Differs: n0 took a step that the proved model forbids;"), "{text}");
+    let text = String::from_utf8(run(folder.path(), &["--no-refinement"]).stdout).unwrap();
+    assert!(text.starts_with("Differs: an answer violates read-your-writes"), "{text}");
 }
 
 #[test]

@@ -13,7 +13,7 @@ use crate::cluster_model::hashed::fingerprint;
 use crate::cluster_model::{Action, ClusterModel};
 use crate::cluster_model::{BEYOND_THE_BOUND, WithinBound};
 use crate::scenario::{Property, Sought};
-use crate::search::{Marks, Space};
+use crate::search::Space;
 use crate::trace::{Trace, svg};
 use ::stateright::Model;
 use serde_json::{Value, json};

@@ -2,7 +2,6 @@
 
 use super::Packed;
 use crate::model::space::{DEVIATED, FALSE_REFUSAL};
-use crate::state::event::Handled;
 use dynamo_engine::Marks;
 use std::sync::atomic::Ordering;
 

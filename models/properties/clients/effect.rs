@@ -1,7 +1,9 @@
 //! The effect of a write on the values of its key.
 
+use super::values::Values;
 use super::{Name, Operation as Asked};
-use alloc::{format, string::ToString, vec, vec::Vec};
+use alloc::string::{String, ToString};
+use alloc::{format, vec::Vec};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Effect {
@@ -65,37 +67,32 @@ impl Effect {
     }
 
     /// Applies the write to `values`; `None` if it cannot take effect on them.
-    pub(super) fn on(&self, values: &[Name]) -> Option<Vec<Name>> {
+    pub(super) fn on(&self, values: &Values) -> Option<Values> {
+        let only = |text: String| Some(Values::from(Some(Name::from(text))));
         match self {
-            Effect::Put { removes: None, adds } => Some(adds.iter().cloned().collect()),
+            Effect::Put { removes: None, adds } => Some(adds.clone().into()),
             Effect::Put { removes: Some(removes), adds } => {
-                let mut next = values.to_vec();
-                next.retain(|value| !removes.contains(value));
-                if let Some(value) = adds
-                    && let Err(index) = next.binary_search(value)
-                {
-                    next.insert(index, value.clone());
+                let mut next = values.0.clone();
+                for value in removes {
+                    next.remove(value);
                 }
-                Some(next)
+                next.extend(adds.clone());
+                Some(Values(next))
             }
-            Effect::Member { element, is_add } => {
-                let mut next = values.to_vec();
-                match (next.binary_search(element), is_add) {
-                    (Err(index), true) => next.insert(index, element.clone()),
-                    (Ok(index), false) => _ = next.remove(index),
-                    _ => {}
-                }
-                Some(next)
+            Effect::Member { element, is_add: true } => {
+                Some(Values(values.0.update(element.clone())))
             }
-            Effect::Swap { from, to } => (*values == [from.clone()]).then(|| vec![to.clone()]),
+            Effect::Member { element, is_add: false } => Some(Values(values.0.without(element))),
+            Effect::Swap { from, to } => {
+                values.are(core::slice::from_ref(from)).then(|| Some(to.clone()).into())
+            }
             Effect::Append(text) => {
                 let before = values.first().map(Name::to_string).unwrap_or_default();
-                Some(vec![format!("{before}{text}").into()])
+                only(format!("{before}{text}"))
             }
             Effect::Add(number) => {
                 let before = values.first().map_or(Some(0), |value| value.to_string().parse().ok());
-                let sum = before.and_then(|before: i64| before.checked_add(*number))?;
-                Some(vec![sum.to_string().into()])
+                only(before.and_then(|before: i64| before.checked_add(*number))?.to_string())
             }
         }
     }

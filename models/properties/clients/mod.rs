@@ -8,6 +8,7 @@
 //! | module | what it is |
 //! |---|---|
 //! | `writes` | the writes of one key that still matter, and which replaced which |
+//! | `values` | a set of values whose copies share their memory |
 //! | `effect` | the effect of a write on the values of its key |
 //! | `order` | whether the operations of one key are linearizable |
 //! | `key` | the history of one key: its operations and sessions |
@@ -22,6 +23,7 @@ mod findings;
 mod key;
 mod order;
 mod set;
+mod values;
 mod writes;
 
 pub use findings::{Finding, Verdict};

@@ -164,6 +164,12 @@ impl Set {
             let known = session.entry(name.clone()).or_default();
             check(name, element, present.contains(name), read, known, &mut wrong);
         }
+        let lost = wrong.iter().filter(|(property, _)| *property == Property::NoLostWrite).count();
+        if let Some((_, why)) = wrong.iter_mut().find(|(one, _)| *one == Property::NoLostWrite)
+            && lost > 1
+        {
+            *why += &format!(" ({lost} of {} elements are lost)", self.elements.len());
+        }
         wrong.sort_by_key(|(property, _)| *property);
         wrong.dedup_by_key(|(property, _)| *property);
         wrong

@@ -3,6 +3,7 @@
 
 use crate::analyses::verdicts::scenario;
 use dynamo_models::check::Finder;
+use dynamo_models::check::Variation::{OtherOwners, SkewedClocks};
 use dynamo_models::check::{Check, Gap, Status};
 use dynamo_models::cluster_model::placements::Placements;
 use dynamo_models::cluster_model::{ClusterModel, Disk};
@@ -52,8 +53,7 @@ fn other_owners_lift_the_caveat_only_if_they_agree() {
     let report = Check::new(&asked).run().unwrap();
     let [same, reversed] = &report.conclusions()[..] else { panic!("{report}") };
     assert_eq!((same.reservation(), &same.placement), (None, &None));
-    assert!(reversed.answer().contains("But it is refuted with the owners n"), "{report}");
-    assert!(reversed.placement.is_some() && reversed.status == Status::Holds);
+    assert_eq!((reversed.status, reversed.variation), (Status::Refuted, Some(OtherOwners)));
 }
 
 #[test]
@@ -222,8 +222,7 @@ fn a_verdict_under_last_writer_wins_says_whether_it_needs_equal_clocks() {
     let asked = crate::scenario(cluster, "put k@0, put k@1, get k@0", rest);
     let report = Check::new(&asked).run().unwrap();
     for one in report.conclusions() {
-        let but = format!("it is {} if clocks disagree", one.opposite());
-        assert_eq!(one.answer().contains(&but), one.name != "converges", "{report}");
+        assert_eq!(one.variation == Some(SkewedClocks), one.name != "converges", "{report}");
     }
     assert_eq!(report.property(Property::Converges).unwrap().assumptions(), []);
     let untried = Check::new(&asked).with_variations(false).run().unwrap();
@@ -236,14 +235,14 @@ fn a_verdict_under_last_writer_wins_says_whether_it_needs_equal_clocks() {
 #[test]
 fn a_verdict_names_late_puts_if_a_put_can_fail() {
     for (fault, goal, is_named) in [
-        ("lost-answers", "outcomes.'c0.1 = failed, c0.2 = none'", true),
+        ("lost-answers", "outcomes.'c0.1 = refused, c0.2 = v1'", true),
         ("lost-answers", "outcomes.'c0.1 = stored, c0.2 = none'", false),
         ("crashes", "expect.regular", true),
         ("duplicates", "expect.regular", false),
     ] {
         let rest = format!("faults.{fault} = 1\n{goal} = '?'");
         let asked = crate::scenario("nodes=1, n=1, r=1, w=1", "put k, get k", &rest);
-        let report = Check::new(&asked).run().unwrap();
+        let report = Check::new(&asked).with_variations(false).run().unwrap();
         assert_eq!(report.to_string().contains("has given up"), is_named, "{rest}: {report}");
     }
 }

@@ -18,7 +18,8 @@ fn concluded(scenario: &Scenario) -> (Status, Option<Variation>, String) {
 
 #[test]
 fn a_run_with_clocks_that_disagree_is_the_verdict_unless_the_file_excludes_it() {
-    let cluster = "nodes = 2, n = 2, r = 2, w = 2, versioning = 'lww', anti-entropy = 'off'";
+    let cluster =
+        "nodes = 2, n = 2, r = 2, w = 2, versioning = 'last-writer-wins', anti-entropy = 'off'";
     let asking = |faults: &str| {
         let rest = format!("faults = {{ {faults} }}\nexpect = {{ regular = '?' }}");
         concluded(&scenario(cluster, "put k@0, put k@1, get k@0", &rest))
@@ -35,7 +36,7 @@ fn a_run_with_clocks_that_disagree_is_the_verdict_unless_the_file_excludes_it() 
 fn a_put_is_late_only_if_the_faults_of_the_file_can_leave_it_in_doubt() {
     let cluster = "nodes = 2, n = 2, r = 2, w = 2, quorum = 'strict', anti-entropy = 'off'";
     let asking = |faults: &str| {
-        let line = "'c0.2 = nothing, c0.3 = v1' = '?'";
+        let line = "'c0.2 = none, c0.3 = v1' = '?'";
         let rest = format!("faults = {{ {faults} }}\n[outcomes]\n{line}");
         concluded(&scenario(cluster, "put k@0, get k@0, get k@0", &rest))
     };
@@ -51,7 +52,7 @@ fn a_named_property_is_expected_to_hold_and_without_names_no_write_may_be_lost()
     assert_eq!(checked(&stale).outcome(), Outcome::AsExpected);
     select_properties(&mut stale, &[Property::Regular]);
     assert_eq!(checked(&stale).outcome(), Outcome::Different);
-    let lossy = scenario(cluster, "put k@0", "faults = { wipes = 1 }");
+    let lossy = scenario(cluster, "put k@0", "faults = { disk-losses = 1 }");
     assert_eq!(checked(&lossy).outcome(), Outcome::Different);
 }
 
@@ -74,4 +75,12 @@ fn each_built_in_scenario_excludes_the_variations_that_would_change_a_verdict() 
         }
     }
     assert!(changed.is_empty(), "{changed:#?}");
+}
+
+#[test]
+fn a_lasting_fault_does_not_end_with_the_put_that_it_leaves_in_doubt() {
+    let cluster = "nodes = 2, n = 2, r = 2, w = 2, quorum = 'strict', anti-entropy = 'off'";
+    let rest = "faults = { crashes = 1, lasting = 'on' }
+                outcomes = { 'c0.1 = failed, c0.2 = stored' = '?' }";
+    assert_eq!(concluded(&scenario(cluster, "put k@0, put k@0", rest)).0, Status::Unreachable);
 }

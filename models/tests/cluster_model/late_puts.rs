@@ -23,10 +23,11 @@ fn a_late_put_overwrites_two_later_ones() {
 }
 
 #[test]
-fn a_never_says_that_a_late_put_makes_it_possible() {
-    let report = overwrites("lost-answers = 1");
+fn a_lost_answer_lets_a_put_be_late_unless_the_file_excludes_that() {
+    assert_eq!(overwrites("lost-answers = 1").outcomes()[0].status, Status::Reached);
+    let report = overwrites("lost-answers = 1, late-puts = 'off'");
     assert_eq!(report.outcomes()[0].status, Status::Unreachable);
-    assert!(report.to_string().contains("it is possible if a put arrives after"), "{report}");
+    assert!(report.conclusions()[0].verdict().contains("without late puts"), "{report}");
 }
 
 #[test]

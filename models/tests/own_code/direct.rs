@@ -233,16 +233,11 @@ impl Plain {
 
 /// `Application` must reach every result that the simple search finds. It must refute an invariant
 /// exactly if one of these results violates it.
-///
-/// There is one exception, if the check uses the ideal store. An invariant is then inconclusive if
-/// only a late put (one that arrives after its client gave up) can violate it.
 #[test]
 fn a_plain_search_of_drawn_applications_agrees() {
     let (seeds, mut counts) = (if is_thorough() { 200 } else { 12 }, [0, 0]);
     for drawn in (0..seeds).map(Drawn::new) {
-        let real = Plain::results(&drawn, false);
-        let is_ideal = drawn.setting.contains("dotted") && !drawn.setting.contains("r = 1, w = 1");
-        let late = Plain::results(&drawn, is_ideal && drawn.loses_an_answer);
+        let real = Plain::results(&drawn, drawn.loses_an_answer);
         let class = |results: &[Seen]| fingerprint(&(drawn.seed, results)) % CLASSES;
         let mut application = drawn.application();
         for (number, name) in (0..).zip(CONDITIONS) {
@@ -257,9 +252,6 @@ fn a_plain_search_of_drawn_applications_agrees() {
             let wanted = match real.iter().any(|results| class(results) == number) {
                 _ if finding.name.starts_with("real") => Status::Reached,
                 true => Status::Refuted,
-                false if late.iter().any(|results| class(results) == number) => {
-                    Status::Inconclusive
-                }
                 false => Status::Holds,
             };
             assert_eq!(finding.status, wanted, "{}: {drawn:?}\n{report}\n{real:?}", finding.name);

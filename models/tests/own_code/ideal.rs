@@ -126,13 +126,12 @@ fn clusters_that_are_not_regular_are_still_refuted() {
 }
 
 #[test]
-fn a_violation_that_needs_a_late_put_stays_open() {
+fn a_violation_that_needs_a_late_put_is_the_verdict() {
     let put = |store: &mut dyn Store| store.put("n", "1").map(|()| 1).or_else(|_| count(store));
     let application = on("nodes = 2, n = 2, r = 2, w = 2, quorum = 'strict'", "lost-answers = 1");
     let application = application.client(put).then(count);
     let report = application.always("it is settled", |all| all != [Ok(0), Ok(1)]).run().unwrap();
-    assert_eq!(report.outcome(), Outcome::Inconclusive);
-    demand_text(&report, "only a put that arrives after its client has given up");
+    assert_eq!(report.outcome(), Outcome::Different);
     demand_text(&report, r#"c0.1 put "n" = "1": failed, maybe applied"#);
 }
 

@@ -235,7 +235,11 @@ impl NodeConfig {
 
     /// The configuration of the core.
     pub fn protocol(&self) -> Result<Config> {
-        Ok(self.cluster.config(self.founders())?.running(&self.protocol))
+        self.cluster.check(&self.founders())?;
+        let ClusterTable { name, settings, .. } = &self.cluster;
+        let config =
+            Config::founded_as(name.as_deref(), *settings, crate::first_layout::of(self)?)?;
+        Ok(config.running(&self.protocol))
     }
 
     /// The timeouts and intervals.

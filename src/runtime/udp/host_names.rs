@@ -4,7 +4,7 @@
 use dynamo_client::names::Host;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use toml::Spanned;
-use toml::de::{DeTable, DeValue};
+use toml::de::DeValue;
 
 /// The address of a member whose host name does not resolve. The kernel sends nothing to port 0.
 pub(super) const UNRESOLVED: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);

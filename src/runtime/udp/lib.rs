@@ -9,6 +9,7 @@
 //! | `event_loop`, `gather`, `stop`, `probe` | the event loop, its group commit, how it ends, and how it is asked for metrics |
 //! | `stepped` | a node that takes one step at a time, for replays |
 //! | `start`, `founding` | checks that the disk belongs to this node and this cluster |
+//! | `first_layout` | computes the cluster's first layout once |
 //! | [`disk`], `files`, `format`, `room` | the store: its log on a disk, its format, free space |
 //! | `watermark` | notices a store that is older than what the node has acknowledged |
 //! | `migrate`, `replace` | replace the store of an earlier version, or a damaged one |
@@ -26,6 +27,7 @@ pub mod disk;
 mod event_loop;
 pub mod faults;
 mod files;
+mod first_layout;
 mod format;
 mod founding;
 mod gather;

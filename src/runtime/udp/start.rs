@@ -126,6 +126,7 @@ fn attempt(
     node.store_mut().flush()?;
     recording::end_turn(&mut node);
     founding::keep(config, is_empty);
+    crate::first_layout::keep(config);
     Ok((node, effects))
 }
 

@@ -100,7 +100,7 @@ fn no_lost_write_gets_two_writers_or_says_that_it_had_one() {
     assert_eq!(verdict("dotted")["reservation"], "no concurrent write was tried");
     assert!(verdict("dotted --property no-lost-write")["reservation"].is_null());
     assert!(verdict("vector-clock")["reservation"].to_string().contains("can lose one"));
-    assert!(verdict("last-writer-wins --w 1 --property no-lost-write")["empty"].is_string());
+    assert_eq!(verdict("last-writer-wins --w 1 --property no-lost-write")["verdict"], "refuted");
 }
 
 #[test]

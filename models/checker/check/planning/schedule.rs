@@ -66,7 +66,7 @@ const TABLE: &[Row] = &[
     ("races",            Open,    &[Rounds],                &[Usual, Suite, Saved],             rows::races),
 ];
 
-/// Describes each row in one line. A test compares these lines with the table in `docs/search.md`.
+/// Describes each row in one line. A test compares these lines with the table in `models/README.md`.
 pub fn schedule() -> Vec<String> {
     let mut lines = Vec::new();
     for (name, goal_state, phases, modes, _) in TABLE {

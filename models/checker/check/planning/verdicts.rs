@@ -18,7 +18,7 @@ use super::goal::Goal;
 use super::query::{Aim, GoalGroup, Query, Task};
 use super::record::{Candidate, Record, Run, Search};
 use crate::check::{Runs, Verdict};
-use crate::scenario::{FaultCounts, Scenario};
+use crate::scenario::FaultCounts;
 use crate::search::Stopped;
 
 /// The search that gave a verdict.

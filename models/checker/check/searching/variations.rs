@@ -118,7 +118,10 @@ impl FollowUp<'_> {
                 is_covered &= doubted.findings[0].status.has_no_run();
                 continue;
             };
-            let late = with_late_put(&asking_what_holds(report, space)?, put, run);
+            let Some(late) = with_late_put(&asking_what_holds(report, space)?, put, run) else {
+                is_covered = false;
+                continue;
+            };
             let changed = self.check_late(report, space, &late)?;
             is_covered &= changed.findings.iter().all(|finding| finding.status.has_no_run());
         }
@@ -181,7 +184,12 @@ fn asking_what_holds(report: &Report, space: &Arc<SearchSpace>) -> Option<Scenar
 
 /// Returns `scenario` with `put` as a late put. In `run`, some faults leave that put in doubt. The
 /// result spends these faults on the lateness, so it has no more faults than `scenario`.
-fn with_late_put(scenario: &Scenario, put: (usize, usize), run: &Trace) -> Scenario {
+///
+/// Returns `None` if faults last, because the result would let them end with the put.
+fn with_late_put(scenario: &Scenario, put: (usize, usize), run: &Trace) -> Option<Scenario> {
+    if scenario.faults.lasting {
+        return None;
+    }
     // Keep the owners and the nodes that are down, because the put may be in doubt only with these.
     let placed = run.model.scenario();
     let mut late = Scenario { clients: placed.clients.clone(), ..scenario.clone() };
@@ -197,7 +205,7 @@ fn with_late_put(scenario: &Scenario, put: (usize, usize), run: &Trace) -> Scena
     faults.budgets[Fault::LostAnswer] = 1;
     faults.total = faults.total.map(|total| total + 1);
     faults.late_puts = true;
-    Scenario { only_late_put: Some(put), ..late }
+    Some(Scenario { only_late_put: Some(put), ..late })
 }
 
 /// Notes `variation` as covered in each finding of `report` that `changed` confirms.

@@ -11,8 +11,8 @@ impl Order {
         if !self.adds_numbers || self.subtracts {
             return false;
         }
-        let sum = number(&self.configuration.values).unwrap_or(i64::MIN);
-        let mut open = self.reads.iter().filter(|id| !self.configuration.done.contains(id));
+        let sum = number(&self.configuration.values.to_vec()).unwrap_or(i64::MIN);
+        let mut open = self.reads.iter().filter(|id| !self.configuration.done.contains(*id));
         open.any(|id| match &self.operations[id].action {
             Some(Action::Read(values)) => number(values).is_ok_and(|read| read < sum),
             _ => false,

@@ -17,11 +17,13 @@ mod sets;
 
 use super::Name;
 use super::effect::Effect;
+use super::values::Values;
 use alloc::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque, btree_map::Entry},
     vec,
     vec::Vec,
 };
+use im::OrdSet;
 
 pub(super) type Id = u64;
 
@@ -32,6 +34,9 @@ const MOST_WAITING: usize = 4096;
 /// The most search states to try. The count restarts at each read that overlaps no write. If the
 /// search needs more states, the verdict for this key is inconclusive.
 const MOST_TRIED: usize = 2_000_000;
+
+/// A violation names at most this many states that the key could have had.
+const SHOWN_STATES: usize = 3;
 
 /// A placeholder for all values that no read returns, so that the search treats them as one.
 const UNSEEN: &str = "a value that no read returns";
@@ -90,10 +95,9 @@ enum Step {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Configuration {
-    /// The values of the key, in ascending order.
-    values: Vec<Name>,
-    /// The pending operations that have already taken effect, in ascending order.
-    done: Vec<Id>,
+    values: Values,
+    /// The pending operations that have already taken effect.
+    done: OrdSet<Id>,
 }
 
 /// A backtracking point: an operation returns, and several writes could take effect next.
@@ -119,13 +123,15 @@ pub(super) struct Order {
     failed: BTreeSet<(usize, Configuration)>,
     /// The furthest position in `taken` at which the search got stuck, and the values that the key
     /// could have had there. Used to report a violation.
-    furthest: (usize, BTreeSet<Vec<Name>>),
+    furthest: (usize, BTreeSet<Values>),
     /// The reads that are in progress at the search's current position, and get an answer later.
     reads: BTreeSet<Id>,
     /// The writes that are in progress at the search's current position, and succeed later.
     writes: BTreeSet<Id>,
     /// The unanswered writes, grouped by the value that they add. Each may or may not take effect.
     maybes: BTreeMap<Option<Name>, BTreeSet<Id>>,
+    /// The unanswered writes that are a compare-and-set.
+    maybe_swaps: BTreeSet<Id>,
     /// The pending reads that have overlapped no write so far.
     alone: BTreeSet<Id>,
     /// Whether any write is an append. If so, the search waits for the whole history.
@@ -141,8 +147,7 @@ pub(super) struct Order {
 
 impl Order {
     pub(super) fn new(initial: Option<&Name>) -> Order {
-        let configuration =
-            Configuration { values: initial.cloned().into_iter().collect(), done: vec![] };
+        let configuration = Configuration { values: initial.cloned().into(), done: OrdSet::new() };
         Order { configuration, ..Order::default() }
     }
 
@@ -218,13 +223,12 @@ impl Order {
                     self.read();
                     self.place += 1;
                 }
-                Step::Return(id) => match self.configuration.done.binary_search(&id) {
-                    Ok(place) => {
-                        self.configuration.done.remove(place);
+                Step::Return(id) => match self.configuration.done.remove(&id) {
+                    Some(_) => {
                         self.close(id);
                         self.place += 1;
                     }
-                    Err(_) => self.let_return(id)?,
+                    None => self.let_return(id)?,
                 },
             }
         }
@@ -276,9 +280,11 @@ impl Order {
         let (place, possible) = core::mem::take(&mut self.furthest);
         let (Step::Call(id) | Step::Return(id)) = self.taken[place];
         match self.operations.remove(&id) {
-            Some(Operation { line, action: Some(action), .. }) => {
-                End::NoOrder(line, action, possible.into_iter().collect())
-            }
+            Some(Operation { line, action: Some(action), .. }) => End::NoOrder(
+                line,
+                action,
+                possible.iter().take(SHOWN_STATES).map(Values::to_vec).collect(),
+            ),
             _ => End::TooLate,
         }
     }
@@ -302,6 +308,9 @@ impl Order {
             (Some(Outcome::Maybe), Some(Action::Write(effect))) => {
                 let adds = effect.adds().cloned();
                 self.maybes.entry(adds).or_default().insert(id);
+                if matches!(effect, Effect::Swap { .. }) {
+                    self.maybe_swaps.insert(id);
+                }
             }
             _ => {}
         }
@@ -310,10 +319,14 @@ impl Order {
     fn close(&mut self, id: Id) {
         self.reads.remove(&id);
         self.writes.remove(&id);
-        self.maybes.retain(|_, ids| {
-            ids.remove(&id);
-            !ids.is_empty()
-        });
+        self.maybe_swaps.remove(&id);
+        let adds = self.effect(id).and_then(Effect::adds).cloned();
+        if let Entry::Occupied(mut ids) = self.maybes.entry(adds)
+            && ids.get_mut().remove(&id)
+            && ids.get().is_empty()
+        {
+            ids.remove();
+        }
     }
 
     /// Linearizes each pending read that matches the current values. Doing so early is always safe.
@@ -321,10 +334,10 @@ impl Order {
         let configuration = &mut self.configuration;
         for id in &self.reads {
             if let Some(Action::Read(values)) = &self.operations[id].action
-                && *values == configuration.values
-                && let Err(index) = configuration.done.binary_search(id)
+                && !configuration.done.contains(id)
+                && configuration.values.are(values)
             {
-                configuration.done.insert(index, *id);
+                configuration.done.insert(*id);
             }
         }
     }
@@ -336,7 +349,7 @@ impl Order {
     /// read returns it. An unanswered write is a candidate only if a pending operation needs its
     /// value.
     fn candidates(&self, id: Id) -> Vec<Id> {
-        let is_open = |id: &&Id| self.configuration.done.binary_search(id).is_err();
+        let is_open = |id: &&Id| !self.configuration.done.contains(*id);
         let mut needed: BTreeSet<Option<&Name>> = BTreeSet::new();
         for read in self.reads.iter().filter(is_open) {
             if let Some(Action::Read(values)) = &self.operations[read].action {
@@ -346,7 +359,7 @@ impl Order {
                 needed.insert(None);
             }
         }
-        let open = self.writes.iter().chain(self.maybes.values().flatten()).filter(is_open);
+        let open = self.writes.iter().chain(&self.maybe_swaps).filter(is_open);
         needed.extend(open.filter_map(|id| match self.effect(*id) {
             Some(Effect::Swap { from, .. }) => Some(Some(from)),
             _ => None,
@@ -403,22 +416,20 @@ impl Order {
             return false;
         }
         self.configuration.values = values;
-        if let Err(index) = self.configuration.done.binary_search(&id) {
-            self.configuration.done.insert(index, id);
-        }
+        self.configuration.done.insert(id);
         self.read();
         true
     }
 
     /// Shrinks the search if the history has appends. If the key's text is not a prefix of any
     /// read's result, no read can have seen it. All such texts are replaced by [`UNSEEN`].
-    fn simplified(&self, values: Vec<Name>) -> Vec<Name> {
+    fn simplified(&self, values: Values) -> Values {
         let is_wanted = |value: &Name| {
             let mut from = self.wanted.range(value.clone()..);
             from.next().is_some_and(|next| next.0.starts_with(&*value.0))
         };
-        match &values[..] {
-            [value] if self.appends && !is_wanted(value) => vec![UNSEEN.into()],
+        match values.first() {
+            Some(value) if self.appends && !is_wanted(value) => Some(Name::from(UNSEEN)).into(),
             _ => values,
         }
     }

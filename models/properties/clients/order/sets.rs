@@ -12,7 +12,7 @@ impl Order {
     /// such element is the element that `id` writes. Each pending read contributes one more: the
     /// first element on which its answer differs from the current set.
     pub(super) fn candidates_of_set(&self, id: Id) -> Vec<Id> {
-        let is_open = |id: &&Id| self.configuration.done.binary_search(id).is_err();
+        let is_open = |id: &&Id| !self.configuration.done.contains(*id);
         let acknowledged = |element: &Name| -> Vec<Id> {
             let writes = self.writes.iter().filter(is_open).copied();
             writes.filter(|write| self.element(*write) == Some(element)).collect()
@@ -42,9 +42,11 @@ impl Order {
     /// their first difference.
     fn first_flip(&self, read: Id) -> Option<Effect> {
         let Some(Action::Read(wanted)) = &self.operations[&read].action else { return None };
-        let values = &self.configuration.values;
-        let same = wanted.iter().zip(values).take_while(|(one, other)| one == other).count();
-        let element = wanted.get(same).into_iter().chain(values.get(same)).min()?;
+        let (mut values, mut same) = (self.configuration.values.0.iter().peekable(), 0);
+        while values.next_if(|value| wanted.get(same) == Some(value)).is_some() {
+            same += 1;
+        }
+        let element = wanted.get(same).into_iter().chain(values.next()).min()?;
         let is_add = wanted.get(same) == Some(element);
         Some(Effect::Member { element: element.clone(), is_add })
     }

@@ -8,7 +8,7 @@
 use super::Server;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{Operation, Request};
-use dynamo_protocol::quorum::level::Count;
+use dynamo_protocol::quorum::level::Demand;
 use dynamo_protocol::ring::Ring;
 
 /// Describes a quorum that cannot be reached: the node reaches only `got` replicas, and the request
@@ -56,24 +56,32 @@ impl Server {
     fn shortfall_in(&self, ring: &Ring, request: &Request) -> Option<Shortfall> {
         let (settings, is_put) = (self.config.settings(), request.operation != Operation::Get);
         let quorum = request.quorum.map_or(settings.quorum, |own| own.in_cluster(settings.quorum));
-        let replication = ring.replication(settings);
-        let need = match quorum.level().and_then(|level| level.replicas) {
-            None if is_put => replication.w,
-            None => replication.r,
-            // Leave a put with an explicit consistency level to the core. The core itself refuses
-            // such a put if the level cannot be met without suspected nodes.
-            Some(_) if is_put => return None,
-            Some(Count::LocalQuorum | Count::EachQuorum) => return None,
-            Some(count) => count.of(replication.n),
-        };
+        let (replication, level) = (ring.replication(settings), quorum.level().unwrap_or_default());
+        // Leave a put with an explicit number of replicas to the core. The core itself refuses such
+        // a put if its level cannot be met without suspected nodes.
+        if is_put && level.replicas.is_some() {
+            return None;
+        }
         let owners = ring.preference_list(&request.key).primaries();
-        let replicas = if quorum.is_sloppy() { ring.nodes() } else { owners };
-        let is_reached = |node: &&NodeId| !self.is_silent(**node);
-        let got = replicas.iter().filter(is_reached).take(need.into()).count() as u8;
-        // Do not fail a put that this node can forward to a reachable replica. That replica then
-        // coordinates the put, and may reach more replicas than this node does.
-        let can_forward = is_put && got > 0 && !replicas.contains(&self.me.id);
-        (got < need && usize::from(need) <= owners.len() && !can_forward)
-            .then_some(Shortfall { got, need })
+        let zone = |node| {
+            let member = self.node.membership()?.members().find(|member| member.id == node)?;
+            member.zone.as_deref()
+        };
+        let mut demands = if is_put { Vec::new() } else { level.demands(owners, self.me.id, zone) };
+        if level.replicas.is_none() {
+            let need = if is_put { replication.w } else { replication.r };
+            demands.push(Demand { owners: owners.into(), need, counts_fallbacks: true });
+        }
+        demands.iter().find_map(|Demand { owners, need, counts_fallbacks }| {
+            let has_fallbacks = *counts_fallbacks && quorum.is_sloppy();
+            let replicas = if has_fallbacks { ring.nodes() } else { owners };
+            let is_reached = |node: &&NodeId| !self.is_silent(**node);
+            let got = replicas.iter().filter(is_reached).take((*need).into()).count() as u8;
+            // Do not fail a put that this node can forward to a reachable replica. That replica
+            // then coordinates the put, and may reach more replicas than this node does.
+            let can_forward = is_put && got > 0 && !replicas.contains(&self.me.id);
+            (got < *need && usize::from(*need) <= owners.len() && !can_forward)
+                .then_some(Shortfall { got, need: *need })
+        })
     }
 }

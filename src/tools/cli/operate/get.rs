@@ -2,7 +2,7 @@
 
 use super::connect::ConnectArgs;
 use super::levels::ReadLevel;
-use super::{fail, replicas, say, say_bytes, tell, visible};
+use super::{fail, replicas, say, say_bytes, tell};
 use crate::contexts::Origin;
 use crate::hex;
 use anyhow::{Context, Result, ensure};

@@ -18,7 +18,7 @@ pub(super) mod ring;
 pub(super) mod secrets;
 pub(super) mod status;
 
-use super::{fail, is_closed_output, say, say_bytes, table, tell, visible, write};
+use super::{fail, is_closed_output, say, say_bytes, table, tell, write};
 use dynamo_protocol::ring::Replication;
 use dynamo_protocol::settings::Settings;
 use std::path::Path;

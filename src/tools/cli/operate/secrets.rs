@@ -3,7 +3,6 @@
 use super::say;
 use anyhow::{Context as _, Result, ensure};
 use dynamo_transport::encryption::{MAX_LIVE, Role, Secret, Secrets};
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 

@@ -1,7 +1,7 @@
 //! `dynamo explore`: checks a scenario, and opens Stateright's Explorer with the verdicts.
 
 use super::check::progress::Meters;
-use super::check::question::{self, Question, duration};
+use super::check::question::{Question, duration};
 use super::check::{Encoding, EngineArgs};
 use super::effort::Effort;
 use super::{heed_interruptions, is_interrupted, museum, say, scenarios, trace};

@@ -60,6 +60,7 @@ impl Scripted {
             changes: None,
             steady: None,
             library: None,
+            protocol: Default::default(),
             folder: Default::default(),
         };
         let world = World::new(&Prepared::new(&setup)?.with_config(config), seed);

@@ -1,6 +1,6 @@
 //! Renders the statistics of a load: latencies, and observed and predicted stale reads.
 
-use super::{Finished, Plan, Snapshot};
+use super::{Plan, Snapshot};
 use dynamo_latency::{Latency, Legs};
 use dynamo_simulator::AGES_MS;
 use dynamo_simulator::pbs::{Histogram, Quorum, Study};

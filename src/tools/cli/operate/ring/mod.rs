@@ -4,7 +4,7 @@ mod balance;
 mod shares;
 mod tokens;
 
-use super::{table, visible};
+use super::table;
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::ring::{Layout, Member, Position, Ring, Strategy};

@@ -1,0 +1,60 @@
+//! Computes a cluster's first layout once. For 300 founders and 16,384 partitions that takes a
+//! second, because the founders join one by one.
+//!
+//! A process keeps the layout in memory, and a large one also in the data folder. That file is only
+//! a cache: a node computes the layout again if the file is missing, damaged or of other settings.
+
+use super::config::NodeConfig;
+use anyhow::Result;
+use dynamo_protocol::encoding::append;
+use dynamo_protocol::ring::Layout;
+use std::sync::{Mutex, PoisonError};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
+
+const FILE: &str = "first-layout";
+
+/// A layout is saved only if its cluster has at least this many founders.
+const MANY_FOUNDERS: usize = 16;
+
+/// The last layout of this process, with the hash of its inputs.
+static LAST: Mutex<Option<(u128, Layout)>> = Mutex::new(None);
+
+fn hash_of_inputs(config: &NodeConfig) -> u128 {
+    let mut bytes = Vec::new();
+    append(&(config.cluster.strategy, config.cluster.n, config.founders()), &mut bytes);
+    xxh3_128(&bytes)
+}
+
+pub(super) fn of(config: &NodeConfig) -> Result<Layout> {
+    let inputs = hash_of_inputs(config);
+    let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
+    let fits = |(known, _): &(u128, Layout)| *known == inputs;
+    let layout = match last.take().filter(fits).or_else(|| read(config).filter(fits)) {
+        Some((_, layout)) => layout,
+        None => config.cluster.layout(config.founders())?,
+    };
+    *last = Some((inputs, layout.clone()));
+    Ok(layout)
+}
+
+fn read(config: &NodeConfig) -> Option<(u128, Layout)> {
+    let bytes = std::fs::read(config.data.join(FILE)).ok()?;
+    let (content, checksum) = bytes.split_last_chunk()?;
+    (xxh3_64(content) == u64::from_le_bytes(*checksum))
+        .then(|| postcard::from_bytes(content).ok())?
+}
+
+/// Saves the layout of a large cluster in the data folder, unless it is there.
+pub(super) fn keep(config: &NodeConfig) {
+    let inputs = hash_of_inputs(config);
+    if config.nodes.len() < MANY_FOUNDERS || read(config).is_some_and(|(known, _)| known == inputs)
+    {
+        return;
+    }
+    let Ok(layout) = of(config) else { return };
+    let mut bytes = Vec::new();
+    append(&(inputs, layout), &mut bytes);
+    bytes.extend(xxh3_64(&bytes).to_le_bytes());
+    // The node can start without the file, so a failed write is ignored.
+    let _ = std::fs::write(config.data.join(FILE), bytes);
+}
