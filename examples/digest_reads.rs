@@ -15,7 +15,8 @@ use std::error::Error;
 use std::time::Duration;
 
 struct DigestReads {
-    /// A planted mistake: take any digest for the value that is already known.
+    /// An injected bug: the coordinator assumes that every digest matches a value that it already
+    /// has.
     trusts_any_digest: bool,
 }
 
@@ -37,7 +38,8 @@ data! {
         values: BTreeMap<Hash, Object>,
         /// The replicas that were asked for a digest, each with the owner that it stands in for.
         asked: BTreeMap<NodeId, Option<NodeId>>,
-        /// The digests that wait for the value of the source.
+        /// The digests that match no known value yet. They wait here until `source` sends its
+        /// value.
         parked: BTreeMap<NodeId, (Peer, Hash)>,
     }
 }
@@ -87,7 +89,8 @@ impl Variant for DigestReads {
 
     fn on_msg(&self, gets: &mut Gets, from: Peer, msg: Msg, out: &mut Out<Self>) {
         match msg {
-            // The shipped replica decides whether it may answer. Only its answer is shortened.
+            // The standard protocol code handles this as a normal read, and decides whether to
+            // answer. The variant only replaces the object in that answer by its hash.
             Msg::ReadDigest { id, key, home } => {
                 out.deliver(from, SameLayout::Read { id, key: key.clone(), home });
                 out.replace(|_, message| match message {
@@ -133,8 +136,9 @@ fn ask_for_digests(key: Key, out: &mut Out<DigestReads>) -> Get {
 }
 
 impl DigestReads {
-    /// Turns each digest of a known value into a copy, asks for the other values, and forgets the
-    /// gets that have ended.
+    /// Passes each digest that matches a known value to the node, as if the replica had sent that
+    /// value. For any other digest, asks the replica for its value, unless the get still waits for
+    /// `source`. Also forgets the gets that have ended.
     fn settle(&self, gets: &mut Gets, out: &mut Out<Self>) {
         gets.retain(|&id, get| {
             get.parked.retain(|node, (from, hash)| {

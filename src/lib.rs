@@ -49,8 +49,11 @@ pub use {
     dynamo_simulator::Simulation,
 };
 
+/// The names that the macro `data!` uses, so that a user's crate needs no further dependency.
 #[doc(hidden)]
-pub use serde;
+pub mod derives {
+    pub use serde;
+}
 
 /// Everything that a variant of the protocol needs. `docs/variants.md` is the manual.
 pub mod variant {
@@ -70,8 +73,8 @@ pub mod variant {
 #[macro_export]
 macro_rules! data {
     ($($type:item)*) => {$(
-        #[derive(Clone, Debug, PartialEq, Hash, $crate::serde::Serialize, $crate::serde::Deserialize)]
-        #[serde(crate = "dynamo::serde")]
+        #[derive(Clone, Debug, PartialEq, Hash, $crate::derives::serde::Serialize, $crate::derives::serde::Deserialize)]
+        #[serde(crate = "dynamo::derives::serde")]
         $type
     )*};
 }

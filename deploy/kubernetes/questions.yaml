@@ -26,7 +26,7 @@ spec:
       restartPolicy: Never
       containers:
         - name: questions
-          image: dynamo-lab:0.1.7
+          image: dynamo-lab:0.2.0
           imagePullPolicy: IfNotPresent
           # Exit codes 1 (unexpected verdict) and 2 (inconclusive) are results, not failures of the job.
           # The shell passes SIGTERM on. It then fails, so that the Job repeats an evicted pod.

@@ -24,7 +24,7 @@ spec:
       restartPolicy: Never
       containers:
         - name: simulate
-          image: dynamo-lab:0.1.7
+          image: dynamo-lab:0.2.0
           imagePullPolicy: IfNotPresent
           # Exit code 1 (a run violated a property) is a result, not a failure of the job.
           # The shell passes SIGTERM on. It then fails, so that the Job repeats an evicted pod.

@@ -50,7 +50,7 @@ spec:
       securityContext: { fsGroup: 1000 }
       containers:
         - name: worker
-          image: dynamo-lab:0.1.7
+          image: dynamo-lab:0.2.0
           imagePullPolicy: IfNotPresent
           # Exit code 1 (unexpected verdict) is a result, not a failure of the job.
           # The shell passes SIGTERM on. It then fails, so that the Job repeats an evicted pod.

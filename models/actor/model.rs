@@ -204,7 +204,8 @@ impl ActorCluster {
         self.history.answers.get_or_insert_default();
     }
 
-    /// Returns the state of the actors that consists of `packed`, after a step from `before`.
+    /// Builds an `ActorState` from `packed`. The history and the set of background messages are
+    /// carried over from the previous state `before`, which is `None` for the initial state.
     fn state(&self, mut packed: PackedState, before: Option<&ActorState>) -> ActorState {
         let earlier = before.and_then(|before| before.background);
         ActorState {
@@ -262,7 +263,8 @@ fn is_received(id: RequestId, before: &State, action: &Action, after: &State) ->
         && !matches!(action, Action::LoseAnswer { client, .. } if *client == client_of(id.client))
 }
 
-/// The actors with compact actions, which the searches of a check use.
+/// Lets our own search engine explore the actors. Unlike the Stateright `Model`, this interface
+/// uses the compact `PackedAction`.
 impl Space for ActorCluster {
     type State = ActorState;
     type Action = PackedAction;

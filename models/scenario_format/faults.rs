@@ -320,8 +320,9 @@ pub fn is_calm(faults: &Faults) -> bool {
     faults.left(FaultCounts::default()).is_none() && faults.down.is_none()
 }
 
-/// Whether no request of `scenario` may fail. A node that is not a member refuses requests without
-/// any fault, and a `setup` or a `[past]` can leave a request unanswered.
+/// Whether every request of `scenario` must succeed. That requires a scenario without faults. It
+/// must also have no membership changes, because a node that is not a member refuses requests. And
+/// it must have no `setup` or `[past]`, because these can leave a request unanswered.
 pub fn cannot_fail(scenario: &super::Scenario) -> bool {
     is_calm(&scenario.faults) && scenario.membership.is_none() && scenario.begins_empty()
 }

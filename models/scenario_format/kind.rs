@@ -180,7 +180,7 @@ impl Kind {
             Kind::Suspect => cluster.nodes > 1 && may(Fault::Suspicion),
             Kind::Expire => scenario.expiry.is_on(),
             Kind::Repeat => may(Fault::RepeatedPut),
-            // A scenario does not say whether a variant runs.
+            // Only a variant has custom timers, and a scenario does not say whether a variant runs.
             Kind::Custom => false,
         }
     }

@@ -1,4 +1,5 @@
-//! Says which shortcuts of the checker a scenario rules out.
+//! Finds the features of a scenario that rule out a *shortcut* of the checker: the abstraction, the
+//! symmetry reduction, or the plain actor model.
 
 use super::{Faults, Scenario};
 

@@ -193,7 +193,8 @@ fn faults(scenario: &Scenario) -> Vec<Line> {
     let restored =
         restored.map(|(choice, what)| line(format!("restored-disks = \"{choice}\""), what));
     let switches = faults.switches().map(|on| line(format!("{} = \"on\"", on.key), on.meaning));
-    // An exclusion does not change the model, so the content hash omits it.
+    // An explicit `off`, such as `late-puts = "off"`, does not change the model. Mark the line as
+    // implied, so that the content hash omits it.
     let exclusions = faults.exclusions().map(|off| Line {
         implied: true,
         ..line(format!("{} = \"off\"", off.key), "a check does not try this")

@@ -11,7 +11,8 @@ pub struct FaultSwitch {
     /// What a verdict prints for this switch, when it lists the faults that were checked.
     pub meaning: &'static str,
     field: Field,
-    /// The field that an explicit `off` sets, if a check tries the behaviour unasked.
+    /// The field that records an explicit `off`. Only some switches have one: a check also tries
+    /// their behaviour if the file does not mention them, and `off` forbids that.
     exclusion: Option<Field>,
 }
 

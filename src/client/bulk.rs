@@ -7,8 +7,9 @@
 //! objects that await cleanup together with its hints. All members must answer under the same
 //! layout, because old owners drop their copies when a layout change ends.
 //!
-//! Up to W-1 members may be missing. A member that has lost a disk since the cluster was last whole
-//! counts as missing too, because its refill does not bring back the hints of that disk.
+//! Up to W-1 members may be missing. A member that has lost a disk counts as missing too, because
+//! its refill does not bring back the hints of that disk. That lasts until `dynamo status` finds
+//! the cluster *whole*: all members are healthy, and their replicas agree.
 //!
 //! A scan of many pages must end even if clients keep adding keys. So each member gives the scan a
 //! *horizon*, which marks the point at which the scan began, and omits newer records from the later
@@ -246,13 +247,14 @@ impl Bulk {
             }
             self.absent.clone_from(&absent);
         }
-        // If all members have answered, the copies have every write that still exists.
+        // Lost disks matter only if a member is absent. If all members have answered, `copies` has
+        // every write that still exists anywhere.
         self.lost = if absent.is_empty() { BTreeSet::new() } else { self.lost_disks()? };
         Ok((absent.union(&self.lost).count() < holders.into()).then_some(copies))
     }
 
-    /// Returns the members that may know of a disk loss since the cluster was last whole. It omits
-    /// the absent members.
+    /// Asks the members that are not absent whether they have kept their disks since the cluster
+    /// was last whole. Returns those that do not confirm it: they report a loss, or give no answer.
     fn lost_disks(&mut self) -> Result<BTreeSet<NodeId>> {
         let (nonce, mut lost) = (rand::random(), BTreeSet::from_iter(self.members().into_keys()));
         // A cluster that has always had only N members has no fallbacks, and so no hints to lose.
@@ -271,7 +273,9 @@ impl Bulk {
         Ok(lost)
     }
 
-    /// Tells `nodes` that the cluster has just been seen whole.
+    /// Tells `nodes` that the caller has just found the cluster whole: all members are healthy, and
+    /// their replicas agree. These nodes may then forget their disk losses, so that scans no longer
+    /// count them as missing.
     pub fn report_whole(&mut self, nodes: &[NodeId]) -> Result<()> {
         let (nonce, members) = (rand::random(), self.members());
         let known = nodes.iter().filter(|node| members.contains_key(node));

@@ -12,7 +12,8 @@ impl Put {
 }
 
 impl Client {
-    /// Like [`Client::put_all_while`], for `puts` among which are deletes without a context.
+    /// Like [`Client::put_all_while`], but first gets the key of each delete that has no context,
+    /// and gives the delete the context of that get. If the get fails, that delete is not sent.
     pub(super) fn read_and_put_all(
         &mut self,
         puts: &[&Put],

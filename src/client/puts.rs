@@ -23,8 +23,8 @@ pub struct Put {
     pub key: Key,
     /// The value to write. `None` deletes the key.
     pub value: Option<Value>,
-    /// The context from an earlier get. The put replaces the versions that this get returned. A
-    /// delete without a context gets the key first.
+    /// The context from an earlier get. The put replaces the versions that this get returned. For a
+    /// delete without a context, the client first reads the key, and uses that context.
     pub context: Option<Context>,
     /// Request ids that this put's id must exceed, so that a reader can tell which of two siblings
     /// was written later. The put also gets a higher sequence number than each of these ids. Its

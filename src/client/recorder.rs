@@ -63,8 +63,8 @@ pub(super) struct Open {
 }
 
 impl Recorder {
-    /// Creates a history file at `path`, for its owner only. Replaces an existing file, because a history must cover
-    /// one cluster from its start.
+    /// Creates a history file at `path` that only the file's owner can access. Replaces an existing
+    /// file, because a history must cover one cluster from its start.
     ///
     /// # Errors
     /// The file cannot be written.

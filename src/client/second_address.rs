@@ -1,10 +1,11 @@
-//! Finds out whether the client can use the members' addresses, if it has reached a node at another
-//! address than the node's own.
+//! Decides whether the client can use the members' addresses from the layout. That is in doubt if
+//! the client has reached a node at an address that the node does not report as its own.
 //!
-//! That is harmless if the node only listens on several addresses. But behind a tunnel or an address
-//! translation, the members' addresses belong to another network, and here they may lead to a twin of
-//! the cluster (`twins.rs`). So the client pings the node at both addresses, and uses the members'
-//! addresses only if both pongs have the same alias. Requests do not wait for these pongs.
+//! The difference is harmless if the node just listens on several addresses. But behind a tunnel or
+//! NAT, the members' addresses belong to another network. In the client's network they may lead to
+//! a *twin*: a second cluster with the same ids (`twins.rs`). Only the aliases of the nodes tell
+//! twins apart. So the client pings the node at both addresses, and uses the members' addresses
+//! only if both pongs have the same alias. Requests do not wait for these pongs.
 
 use super::Client;
 use crate::system;
@@ -18,7 +19,7 @@ use std::net::SocketAddr;
 #[derive(Debug)]
 pub(super) struct AliasProbe {
     nonce: u64,
-    /// The address at which the node has sent `status`.
+    /// The address at which the client has reached the node, and from which `status` came.
     asked: SocketAddr,
     /// The address that the node reports as its own.
     own: SocketAddr,
@@ -28,7 +29,8 @@ pub(super) struct AliasProbe {
 }
 
 impl Client {
-    /// Pings the node that has sent `status` at the address `asked`, and at its `own` address.
+    /// Sends two pings that ask for an alias: one to `asked`, the address from which `status` came,
+    /// and one to `own`, the address that the node reports as its own.
     pub(super) fn probe_aliases(&mut self, asked: SocketAddr, own: SocketAddr, status: &Status) {
         let nonce = PingFor::Alias.nonce(system::random());
         // If a ping cannot be sent or is lost, the next refresh of the layout tries again.

@@ -38,14 +38,17 @@ pub(super) struct Table {
 pub(super) struct Known {
     pub(super) membership: Arc<Membership>,
     view: View,
-    /// The ring that gets read. During a layout change, this is the old or the new ring, depending
-    /// on the phase. Puts follow it too, because only its owners coordinate them.
+    /// The ring that serves gets. During a layout change, this is the old or the new ring,
+    /// depending on the phase. The client routes puts by it too, because its owners are the safe
+    /// coordinators.
     ring: Ring,
 }
 
 impl Known {
-    /// Builds the ring for `membership`, or reuses the one that was built last in this process
-    /// if the membership is the same. Rings are large and slow to build, so clients share them.
+    /// Builds the ring for `membership`. Rings are large and slow to build, so the clients of a
+    /// process share them: the ring that was built last is reused if it has the same membership and
+    /// is still in use. The cache holds only a `Weak` pointer, so it keeps no unused ring in
+    /// memory.
     fn new(membership: Arc<Membership>) -> Arc<Known> {
         static LATEST: Mutex<Weak<Known>> = Mutex::new(Weak::new());
         let mut latest = LATEST.lock().unwrap_or_else(PoisonError::into_inner);

@@ -96,9 +96,8 @@ impl Config {
         self.modelling(protocol)
     }
 
-    /// Like [`Config::running`], but keeps the identity, because the checker compares a variant's
-    /// disks with those of shipped nodes.
-    #[doc(hidden)]
+    /// Like [`Config::running`], but does not add the variant's name to the cluster's identity. The
+    /// checker needs this to compare the disks of a variant with those of the shipped protocol.
     #[must_use]
     pub fn modelling(self, protocol: &Protocol) -> Config {
         Config { protocol: protocol.clone(), ..self }

@@ -77,7 +77,8 @@ impl fmt::Display for Value {
     }
 }
 
-// Traces show a variant's messages with `Debug`, so this text is as short as the rest of a trace.
+// `Debug` prints the same short text as `Display`, because traces show a variant's messages with
+// `Debug`, and these messages contain request ids.
 impl fmt::Debug for RequestId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)

@@ -104,7 +104,8 @@ impl ser::Serializer for &mut MappingEncoder<'_> {
     methods! { ends:
         serialize_i8(v: i8) v; serialize_i16(v: i16) v; serialize_i32(v: i32) v; serialize_i64(v: i64) v;
         serialize_u8(v: u8) v; serialize_u16(v: u16) v; serialize_u32(v: u32) v; serialize_u128(v: u128) v;
-        serialize_f32(v: f32) v; serialize_f64(v: f64) v; serialize_bool(v: bool) v; serialize_char(v: char) v;
+        serialize_f32(v: f32) v; serialize_f64(v: f64) v;
+        serialize_bool(v: bool) v; serialize_char(v: char) v;
         serialize_str(v: &str) v; serialize_bytes(v: &[u8]) v;
         serialize_none() false; serialize_unit() (); serialize_unit_struct(_: Name) ();
         serialize_unit_variant(_: Name, index: u32, _: Name) index;

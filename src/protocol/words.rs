@@ -20,7 +20,8 @@ pub fn escaped(bytes: &[u8]) -> String {
     text
 }
 
-/// Like [`escaped`], but keeps backslashes. This is for a page, and for names and titles.
+/// Like [`escaped`], but leaves backslashes unchanged. Use it for text on a web page, and for names
+/// and titles.
 pub fn visible(text: &str) -> String {
     let mut shown = String::new();
     for letter in text.chars() {

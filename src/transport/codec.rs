@@ -44,8 +44,10 @@ use std::sync::Arc;
 
 /// The version of the wire format for datagrams without a stamp (the id of the sender's cluster). A
 /// change inside [`Frame`] needs a new version. A new variant at the end of an enum does not.
-/// A node that cannot read a frame drops it, together with the later frames of its datagram, and
-/// 0.1.7 drops the whole datagram. So send a new variant in a datagram of its own for one release.
+///
+/// A node that cannot read a frame drops it, together with the later frames of its datagram.
+/// Release 0.1.7 drops the whole datagram. So in the release that adds a variant, send that variant
+/// in a datagram of its own.
 pub const FORMAT_VERSION: u8 = 8;
 
 /// The maximum size of a datagram, in bytes. QUIC requires network paths to carry 1200 bytes, so
@@ -72,8 +74,8 @@ pub(crate) const ACKNOWLEDGED_AHEAD: u16 = 256;
 /// frames.
 pub(crate) const SHARES: u64 = 1 << 63;
 
-/// A sender sets this bit in its message ids to announce that it can read [`Frame::Outline`].
-/// Nodes of 0.1.7 send no outline without it.
+/// A sender sets this bit in its message ids to announce that it can read [`Frame::Outline`]. Nodes
+/// of release 0.1.7 send outlines only to peers that set this bit.
 pub(super) const OUTLINES: u64 = 1 << 62;
 
 /// The maximum number of frames in one datagram. This limits traffic amplification: one forged

@@ -82,7 +82,7 @@ fn as_key(content: &impl Serialize) -> Key {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Horizons {
     known: BTreeMap<NodeId, Horizon>,
-    /// The nodes that get ordinary scans.
+    /// The nodes that are sent a plain [`Scan`] instead of an inquiry, and so omit no records.
     ordinary: BTreeSet<NodeId>,
 }
 

@@ -97,11 +97,13 @@ impl Status {
 /// puts.
 pub const DISK_FULL: &str = "disk-full";
 
-/// The name of a counter that appears in a node's status if the node knows of a lost disk, which may
-/// have held hints, and the cluster is not known to have been whole since.
+/// The name of a counter that appears in a node's status while the node knows of a lost disk. That
+/// disk may have held hints. The counter disappears when the node learns that the cluster is whole
+/// (fully healthy) again.
 pub const LOST_DISK: &str = "lost-disk";
 
-/// The opposite of [`LOST_DISK`], in answers to [`Digests::Layout`]. A node of 0.1.7 reports neither.
+/// The name of a counter that appears in answers to [`Digests::Layout`] whenever [`LOST_DISK`] does
+/// not. A node of release 0.1.7 reports neither, so a missing [`LOST_DISK`] proves nothing.
 pub const KEPT_DISKS: &str = "kept-disks";
 
 /// The name of a counter that appears in a node's status while it reaches too few nodes for its

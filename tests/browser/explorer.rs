@@ -30,8 +30,17 @@ pub(crate) struct Explorer {
 
 impl Explorer {
     pub(crate) fn start(scenario: &str, encoding: &str) -> Explorer {
+        Explorer::start_at(0, scenario, encoding)
+    }
+
+    pub(crate) fn port(&self) -> u16 {
+        self.link.split([':', '/']).nth(4).and_then(|port| port.parse().ok()).expect("a port")
+    }
+
+    pub(crate) fn start_at(port: u16, scenario: &str, encoding: &str) -> Explorer {
         let mut command = dynamo("explore", scenario, encoding);
-        let mut process = command.args(["--port", "0"]).stdout(Stdio::piped()).spawn().unwrap();
+        let mut process =
+            command.arg(format!("--port={port}")).stdout(Stdio::piped()).spawn().unwrap();
         let link = BufReader::new(process.stdout.as_mut().unwrap()).lines().nth(1);
         Explorer { link: link.expect("a link").unwrap(), _process: Serving(process) }
     }

@@ -8,6 +8,7 @@
 mod ask;
 mod chromium;
 mod explorer;
+mod faithful;
 mod offline;
 mod screens;
 mod served;
@@ -53,6 +54,12 @@ fn main() {
         trial("the_explorer_explains_a_run_on_one_screen", screens::explorer, has_browser),
         trial("the_explorer_shows_all_replicas_and_next_actions", screens::replicas, has_browser),
         trial("the_explorer_searches_on_from_a_branch", explorer::what_if, has_browser),
+        trial("the_explorer_notices_another_server", faithful::replaced_server, has_browser),
+        trial("a_saved_run_lends_no_verdict", faithful::changed_run, has_browser),
+        trial("the_explorer_shows_a_state_whole", faithful::room_of_the_explorer, has_browser),
+        trial("the_live_cluster_keeps_typed_text", faithful::typed_text, has_browser),
+        trial("no_cluster_ends_unasked", faithful::no_cluster_ends_unasked, has_browser),
+        trial("the_page_answers_its_own_question", faithful::own_question, has_browser),
         trial("other_sites_cannot_ask", served::other_sites, true),
         trial(
             "sixty_nodes_and_ten_thousand_requests_do_not_stop_the_page",

@@ -93,13 +93,6 @@ fn contradictory_settings_are_refused() {
     }
 }
 
-#[test]
-fn a_scenario_and_a_nodes_file_together_are_refused() {
-    let (code, _, stderr) = run(&["file.toml", "--config", "node.toml"]);
-    assert_eq!(code, Some(64));
-    assert!(stderr.contains("--config <FILE>") && !stderr.contains("--versioning"), "{stderr}");
-}
-
 /// All search engines must give the same verdicts. Each non-default engine must warn that its
 /// counterexamples may not be the shortest, and must list the properties that it does not check.
 #[test]

@@ -36,7 +36,7 @@ fn with_a_bound_the_check_of_a_join_ends() {
 #[test]
 fn json_has_the_delays_of_each_placement() {
     for (flags, code, verdict) in
-        [("--delays 1", 0, "holds"), ("--max-states 15000", 2, "inconclusive")]
+        [("--delays 1", 0, "holds"), ("--max-states 3000", 2, "inconclusive")]
     {
         let (exit, output, _) = ask("check", &format!("{flags} --json"));
         let property = &serde_json::from_str::<Value>(&output).unwrap()["properties"][0];
@@ -146,7 +146,7 @@ fn answer(name: &str, text: &str, flags: &str) -> String {
 }
 
 const JOIN_OF_THREE: &str = r#"format = 1
-cluster = { nodes = 3, n = 2, r = 1, w = 2, partitions = 16 }
+cluster = { nodes = 3, n = 2, r = 1, w = 2, partitions = 16, quorum = "strict" }
 membership = { founders = 2, operators = [["join 2@0"]] }
 client = [{ steps = ["put k", "get k"] }]
 "#;

@@ -88,6 +88,7 @@ fn cases() -> &'static [(PathBuf, Vec<Conclusion>)] {
             assert_eq!(report.outcome(), Outcome::AsExpected, "{report}");
             let expected = report.conclusions();
             said += &format!("{report} {}", caveats(&expected).join(" "));
+            said.extend(expected.iter().filter_map(Conclusion::cause));
             cases.push((file, expected));
         }
         let verdicts = [": refuted", ": holds, but", ": possible", ": never", ": reached"];
@@ -127,10 +128,10 @@ fn check_prints_each_verdict_with_its_cause_and_caveats() {
 }
 
 #[test]
-fn the_list_of_outcomes_names_its_owners() {
+fn the_list_of_outcomes_says_that_its_keys_are_pinned() {
     let text =
         out(&dynamo("check", &root().join("tests/verdicts/dead-non-owner.toml"), &["--outcomes"]));
-    assert_says(&text, ["The key was tried only with the owners n0 and n1"]);
+    assert_says(&text, ["This is with pinned keys"]);
 }
 
 /// Runs `dynamo check` on a folder with a copy of `file` and a second scenario that has no caveats.

@@ -2,6 +2,7 @@
 
 mod check;
 mod delays;
+mod deployment;
 pub(crate) mod event_order;
 pub(crate) mod explore;
 mod front_ends;

@@ -162,8 +162,8 @@ fn a_cluster_that_is_too_large_for_the_checker_is_not_searched() {
     assert!(String::from_utf8_lossy(&open.stdout).contains("too large to search"), "{open:?}");
 }
 
-/// Runs `dynamo check` with these arguments, and returns its output.
-/// Returns what `dynamo check` prints for `arguments`, which name the properties.
+/// Runs `dynamo check` with `arguments`, and returns its output. Asserts that the exit code is 0 if
+/// `all_hold` is true, and 1 otherwise.
 fn checked(arguments: &str, all_hold: bool) -> String {
     printed(&dynamo(&format!("check {arguments}")), i32::from(!all_hold))
 }

@@ -10,3 +10,4 @@ mod report;
 mod ring;
 mod signals;
 mod simulate;
+mod typed_text;

@@ -149,7 +149,8 @@ fn bad_files_and_flags_are_refused_in_one_sentence() {
 #[test]
 fn all_setups_of_the_project_are_read() {
     let files = fs::read_dir("models/simulations").unwrap();
-    let read = files.map(|file| dynamo_simulator::Simulation::read(&file.unwrap().path()).unwrap());
+    let files = files.map(|file| file.unwrap().path()).filter(|path| !path.ends_with("README.md"));
+    let read = files.map(|path| dynamo_simulator::Simulation::read(&path).unwrap());
     assert!(read.filter(|setup| !setup.title.is_empty()).count() >= 2);
 }
 

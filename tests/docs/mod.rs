@@ -39,6 +39,18 @@ use std::fs;
 use std::path::Path;
 use std::thread;
 
+/// The documents that stand beside the code which they describe.
+const GUIDES: [&str; 8] = [
+    "models/checker/README.md",
+    "models/cluster_model/trace/explain/README.md",
+    "models/museum/README.md",
+    "models/proofs/README.md",
+    "models/simulations/README.md",
+    "src/client/README.md",
+    "src/runtime/server/README.md",
+    "src/tools/testbed/audit/README.md",
+];
+
 /// README.md and the pages of docs/, by name.
 fn pages() -> Vec<(String, String)> {
     let docs = fs::read_dir(root().join("docs")).unwrap();
@@ -95,16 +107,14 @@ fn excerpts_are_in_their_files() {
 }
 
 #[test]
-fn diffs_apply() {
+fn the_diffs_for_contributors_apply() {
     let mut count = 0;
-    for (name, page) in pages() {
-        for block in blocks(&page) {
-            let Some(path) = block.mark("changes ") else { continue };
-            let text = fs::read_to_string(root().join(path)).unwrap();
-            for old in block.lines.iter().filter_map(|line| line.strip_prefix('-')) {
-                assert_eq!(text.lines().filter(|line| *line == old).count(), 1, "{name}: {old}");
-                count += 1;
-            }
+    for block in blocks(&fs::read_to_string(root().join("CONTRIBUTING.md")).unwrap()) {
+        let Some(path) = block.mark("changes ") else { continue };
+        let text = fs::read_to_string(root().join(path)).unwrap();
+        for old in block.lines.iter().filter_map(|line| line.strip_prefix('-')) {
+            assert_eq!(text.lines().filter(|line| *line == old).count(), 1, "{path}: {old}");
+            count += 1;
         }
     }
     assert!(count > 0);
@@ -235,7 +245,8 @@ fn every_key_of_a_scenario_is_explained() {
 #[test]
 fn links_and_places_exist() {
     let read = |name: &str| (name.to_owned(), fs::read_to_string(root().join(name)).unwrap());
-    let others = ["ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md"].map(read);
+    let others = ["ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md"].into_iter().chain(GUIDES);
+    let others = others.map(read);
     let mut wrong = Vec::new();
     for (name, page) in pages().into_iter().chain(others) {
         let folder = root().join(&name).parent().unwrap().to_owned();

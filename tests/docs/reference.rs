@@ -62,9 +62,7 @@ fn keys(source: &str, name: &str, heading: &str, parsed: &Value) -> String {
             None if kind == "boolean" => "`false`".into(),
             None => "none".into(),
         };
-        let most = format!("{:?}", dynamo_server::delays::MAX_HANDOFF);
-        let meaning = comment(&above, "/// ").replace("[`MAX_HANDOFF`]", &most);
-        let meaning = meaning
+        let meaning = comment(&above, "/// ")
             .replace("is `None`", "is not set")
             .replace("`None`", "No value")
             .replace('_', "-");
@@ -113,13 +111,12 @@ const SIMULATION: &str = "nodes = 3
 
 #[test]
 fn the_file_of_the_simulator() {
-    let source = read("src/tools/simulator/file/setup.rs") + &read("src/runtime/server/delays.rs");
+    let source = read("src/tools/simulator/file/setup.rs");
     let parsed =
         Value::try_from(toml::from_str::<dynamo_simulator::Simulation>(SIMULATION).unwrap())
             .unwrap();
     let mut text = keys(&source, "Simulation", "The top level", &parsed);
     for (name, path) in [
-        ("Lengths", "timers"),
         ("Network", "network"),
         ("Link", "network.links"),
         ("Machines", "machines"),
@@ -192,7 +189,7 @@ fn the_choices_of_a_policy() {
         let meaning = format!("{terms}{}{}", rule[..1].to_uppercase(), &rule[1..]);
         text += &format!("| `{key}` | `{}` | {meaning} | {wrong} |\n", choices[0]);
     }
-    ends_with("docs/policy.md", &text);
+    ends_with("models/museum/README.md", &text);
 }
 
 #[test]

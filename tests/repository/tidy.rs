@@ -22,6 +22,8 @@ const BANNED_IN_CORE: &[&str] = &[
     "f64",
 ];
 
+const FLOATS_OF_SERDE: &str = "serialize_f32(v: f32) v; serialize_f64(v: f64) v;";
+
 /// A source file from which comments, strings and test modules were removed. The line numbers are
 /// unchanged.
 struct Source {
@@ -118,7 +120,9 @@ fn banned_words(source: &Source) -> Vec<String> {
         return Vec::new();
     }
     let at = |word: &&str| -> Vec<String> {
-        let lines = source.mentions(word).into_iter();
+        // Every Serde serializer must declare the methods for floats, which only copy their bytes.
+        let is_of_serde = |line: &usize| source.lines[line - 1].trim() == FLOATS_OF_SERDE;
+        let lines = source.mentions(word).into_iter().filter(|line| !is_of_serde(line));
         lines.map(|line| format!("{}:{line}: {word} in the core", source.path)).collect()
     };
     BANNED_IN_CORE.iter().flat_map(at).collect()

@@ -88,8 +88,9 @@ fn full_nodes_take_deletes_and_give_the_room_back() {
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
 fn a_node_near_its_memory_limit_refuses_only_new_keys_and_can_start_again() {
-    // The allocator's first reservation of 128 MiB fits only into the higher limit.
-    for limit_kib in [110_000, 160_000] {
+    // The allocator first tries to reserve 128 MiB. Test one memory limit below that size, and one
+    // above it.
+    for limit_kib in [130_000, 160_000] {
         fill_memory_and_restart(limit_kib);
     }
 }
@@ -353,7 +354,8 @@ fn every_file_with_keys_or_values_is_for_its_owner_only() {
     ] {
         cluster.succeeds(words);
     }
-    // A start after a crash copies the last file of the log.
+    // Crash and restart the node, because it then copies the last file of its log. That copy must
+    // be private too.
     cluster.kill(0);
     cluster.restart(0);
     cluster.stop(0);

@@ -24,8 +24,8 @@ fn configs(folder: &Path) -> Vec<NodeConfig> {
 /// Runs the nodes of `configs` until `work` ends, and gives it a client of the first node.
 fn serve(configs: &[NodeConfig], bootstrap: bool, work: impl FnOnce(&mut Client)) {
     let (mut stoppers, mut threads) = (Vec::new(), Vec::new());
-    for config in configs.iter().cloned() {
-        let (sender, receiver) = std::sync::mpsc::channel();
+    for config in configs {
+        let (config, (sender, receiver)) = (config.clone(), std::sync::mpsc::channel());
         threads.push(thread::spawn(move || {
             let server = UdpServer::open(&config, bootstrap).unwrap();
             sender.send(server.stopper()).unwrap();

@@ -77,6 +77,14 @@ fn the_same_events_are_read_however_they_are_saved() {
 }
 
 #[test]
+fn a_verdict_on_a_set_counts_the_missing_elements() {
+    let adds = ["1", "2", "3", "4", "5"].map(|element| ("add", element, element));
+    let (code, said, _) = run(edn(&[&adds[..], &[("read", "nil", "#{1 4}")]].concat()), "");
+    assert_eq!(code, Some(1), "{said}");
+    assert!(said.contains("(3 of 5 elements are missing)"), "{said}");
+}
+
+#[test]
 fn the_answers_decide_what_the_store_is() {
     let counter = edn(&[("add", "2", "2"), ("add", "3N", "3N"), ("read", "nil", "5")]);
     let set = edn(&[("add", "2", "2"), ("add", "3", "3"), ("read", "nil", "#{2 3}")]);

@@ -134,7 +134,8 @@ fn a_changed_trace_is_refused_with_its_step() {
     assert!(said.contains("has a trace of format 1"), "{said}");
 }
 
-/// Today's core heals the split that this trace of the first releases shows.
+/// This trace from release 0.1.0 shows a split cluster. The current protocol core heals that split,
+/// so the trace can no longer be replayed.
 #[test]
 fn a_trace_of_another_version_shows_its_steps_and_is_inconclusive() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/testbed/trace-of-0.1.0.json");

@@ -27,7 +27,8 @@ pub fn on_actors(
     limits: Limits,
     report: Report<'_>,
 ) -> (Exploration<Action>, Option<Vec<Property>>) {
-    // Stateright's search would only be repeated if it can decide none of the properties.
+    // Skip Stateright's search if it can decide none of the properties. Our engine would have to
+    // search the same states again.
     let needs_stateright = asked.iter().any(|it| !it.is_about_continuations());
     let Some(order) = order.filter(|_| needs_stateright) else {
         return (by_our_engine(&actors, asked, limits, report), None);
@@ -149,7 +150,8 @@ fn by_our_engine(
     limits: Limits,
     report: Report<'_>,
 ) -> Exploration<Action> {
-    // Without these three additions, a state of the actors is just its compact form.
+    // Without a history, a bound on delays or repeating messages, a state of the actors is just its
+    // packed state. So search the packed model directly.
     if !actors.history.is_kept() && actors.bound.is_none() && actors.repeating.is_none() {
         return actors.packed.unpacked(actors.packed.in_memory(asked, false, limits, report));
     }

@@ -60,7 +60,8 @@ impl ActorState {
             Some(delayed) => delayed.fingerprint,
             None => self.tables.fingerprint(&self.packed),
         };
-        // A message counts differently in the set than in flight, so its hash is rotated.
+        // Rotate the hash of the background set. Otherwise a message in that set and the same
+        // message in flight could give the same sum, although the states differ.
         let background = self.background.map_or(0, |set| set.hash.rotate_left(1));
         (cluster.wrapping_add(background), &self.history, self.reached)
     }

@@ -1,9 +1,9 @@
 //! Runs one step of one actor in Stateright's `ActorModel`. The cluster model caches the result, so
 //! each distinct step runs only once.
 //!
-//! A state of the search holds only the actor's node and timers. The rest of the actor's state, its
-//! storage and its map of callers, is rebuilt from the node before each step. Two assertions after
-//! the step show that the actor keeps both as they are rebuilt.
+//! A state of the search holds only the actor's node and timers. The actor's storage and its map of
+//! callers are rebuilt from the node before each step. After the step, two assertions check that
+//! both equal what would be rebuilt from the new node, so that no information is lost.
 
 use crate::message::{Msg, OwnedTimer};
 use crate::node::{LocalEvent, Machine, NodeActor, NodeState};
@@ -116,8 +116,9 @@ impl Steps {
         let blank = || Node::new(self.config.clone(), node, Disk::default());
         let mut memory = NodeState::of(host.up().cloned().unwrap_or_else(blank));
         memory.callers = memory.node.pending().map(|id| (id, self.client(id))).collect();
+        let memory = Arc::new(memory);
         ActorModelState {
-            actor_states: vec![Arc::new(memory); nodes],
+            actor_states: vec![memory; nodes],
             actor_storages: vec![Some(host.disk().after_crash()); nodes],
             network: no_messages(),
             timers_set: vec![timers; nodes],
@@ -127,7 +128,8 @@ impl Steps {
         }
     }
 
-    /// Asserts what [`Steps::state_with`] relies on, for the actor `index` after `event` at `host`.
+    /// Asserts that the storage and the callers of actor `index` can be rebuilt from its node, as
+    /// [`Steps::state_with`] assumes. `after` is the state after `host` has handled `event`.
     fn assert_rebuildable(
         &self,
         host: &Host,

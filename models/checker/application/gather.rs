@@ -269,7 +269,8 @@ impl Gatherer<'_, '_> {
     fn check_one_key(&mut self) -> Result<Status, ApplicationError> {
         let mut scenarios = vec![self.setting.with_scripts(ONE_PUT)?];
         if usize::from(self.setting.scenario.cluster.n) <= MAX_OWNERS_FOR_TWO_PUTS {
-            // Two puts are checked without faults, but then in every run.
+            // The scenario with two puts drops the user's faults and `[search]` bounds. So it has
+            // no faults, but its search has no bound on delays either.
             let (faults, search, spelling) = Default::default();
             let two_puts = self.setting.with_scripts(TWO_PUTS)?;
             scenarios.push(Scenario { faults, search, spelling, ..two_puts });

@@ -174,9 +174,10 @@ impl Verdicts<'_> {
         Some(((reason, far), None))
     }
 
-    /// Returns one of `endings` that a *late put* may cause, if the short search for such puts has
-    /// not ended in some check of `bases`. A late put arrives after its client has given up. Only
-    /// endings with at most one failed request for each fault of the scenario count.
+    /// Returns one of `endings` that a *late put* may cause: a put that arrives after its client
+    /// has given up. Returns `None` if the checks in `bases` have already ruled out late puts, or
+    /// if the scenario excludes them. An ending is considered only if it has no more failed
+    /// requests than the scenario has faults.
     fn ending_with_late_put<'e>(
         &self,
         endings: &'e BTreeSet<Logs>,

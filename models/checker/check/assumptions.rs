@@ -25,7 +25,8 @@ pub struct Assumption {
 }
 
 impl Assumption {
-    /// Returns the words that restrict a verdict if `scenario` itself makes this assumption.
+    /// Returns a suffix for the verdict, such as " with equal clocks", if `scenario` explicitly
+    /// makes this assumption.
     pub(super) fn scope_in(self, scenario: &Scenario) -> Option<&'static str> {
         match self {
             EQUAL_CLOCKS if scenario.faults.excludes_skew => Some(" with equal clocks"),
@@ -49,7 +50,8 @@ pub enum Variation {
 }
 
 impl Variation {
-    /// Returns a sentence on a `run` of this variation, with the setting that excludes it.
+    /// Returns a sentence that describes this variation in `run`, and names the setting that
+    /// excludes it.
     pub(super) fn remark(self, run: &Trace) -> String {
         let (behaviour, setting) = match self {
             Variation::OtherOwners => (

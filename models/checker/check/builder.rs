@@ -68,17 +68,14 @@ pub struct Check<'a> {
     /// Whether the scenario is a built-in test of the protocol code. The verdicts of such a test
     /// should come from the full model, and not from an approximation.
     pub(super) is_test: bool,
-    /// Whether short searches follow with other owners of the key, with skewed clocks, with late
-    /// puts, and with fewer faults.
+    /// Whether short extra searches follow the main ones. They try other owners of the key, skewed
+    /// clocks and late puts, and look for counterexamples with fewer faults.
     has_variations: bool,
     /// A limit on the states of each gap search, in place of the default. Gap searches add
     /// behaviour that the scenario leaves out: missed heartbeats, and a restarted node's check of
     /// its disk. A caller sets this limit if it wants only counterexamples and examples, and shows
     /// no "holds".
     pub(crate) brief_states: Option<u64>,
-    /// The most states for each attempt of the schedule's row `first`, which searches the full
-    /// model before any other search (`planning/rows.rs`).
-    pub(crate) most_first_states: u64,
     encoding: Encoding,
     engine: Option<Engine>,
     /// Whether this check is one of many that the caller combines into one report. The check then
@@ -118,7 +115,6 @@ impl<'a> Check<'a> {
             is_test: false,
             has_variations: true,
             brief_states: None,
-            most_first_states: u64::MAX,
             engine: None,
             is_part: false,
             variant: Variant::default(),
@@ -487,14 +483,15 @@ impl<'a> Check<'a> {
 
     /// Returns a query with the options of this check, and with nothing to search for yet.
     pub(super) fn query<'s>(&self, scenario: &'s Scenario, deadline: Deadline) -> Query<'s> {
-        // A variant has no abstraction, so its search would often not end.
+        // No abstraction applies to a variant, so an unlimited search would often not finish. The
+        // check of a variant is therefore quick, unless the user has set a limit.
         let is_unlimited = self.limits.states.is_none() && self.limits.time.is_none();
         Query {
             takes_shortcuts: self.reductions.is_on(),
             is_quick: self.is_quick || (is_unlimited && self.variant.changes_the_protocol()),
             is_test: self.is_test,
             is_brief: self.brief_states.is_some(),
-            first_states: first_states(scenario, self.is_test).min(self.most_first_states),
+            first_states: first_states(scenario, self.is_test),
             ..Query::new(scenario, deadline)
         }
     }

@@ -12,7 +12,8 @@ use crate::trace::Trace;
 use std::fmt;
 use std::sync::Arc;
 
-/// The result for one property, or for one goal: a condition that some run should reach.
+/// The result of a check for one goal. A goal is either a property, which should hold in every run,
+/// or a condition that some run should reach, such as a line of `[outcomes]`.
 #[derive(Clone)]
 pub struct Finding {
     /// The name of the property or goal, such as `no-lost-write`.
@@ -32,7 +33,8 @@ pub struct Finding {
     /// Whether no run meets the goal even if nodes miss heartbeats, with any number of delays.
     pub(crate) covers_heartbeats: bool,
     pub(crate) lemma: Option<Property>,
-    /// The number and the states of each search that has shown that the goal has no run.
+    /// The searches that have shown that no run meets the goal. Each entry has the index of the
+    /// search within the check, and the number of states that it visited.
     pub(crate) deciding: Vec<(usize, u64)>,
     /// The variation of the scenario to which `trace` belongs, if any.
     pub(crate) variation: Option<Variation>,
@@ -64,8 +66,8 @@ pub enum Status {
 }
 
 impl Finding {
-    /// Builds a finding that rests on no search, and that expects good news: a property holds, and
-    /// any other goal is reached.
+    /// Builds a finding without any data from searches. The expected verdict is the default one:
+    /// `Holds` for a property, and `Reached` for any other goal.
     pub(crate) fn new(
         goal: Goal,
         space: &Arc<SearchSpace>,

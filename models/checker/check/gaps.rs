@@ -197,7 +197,8 @@ impl Report {
     }
 }
 
-/// What the model leaves out because the shipped protocol does not depend on it. A variant may.
+/// Behaviours of real nodes that the model leaves out, because the standard protocol does not
+/// depend on them. A variant may depend on them, so the report on a variant lists them as gaps.
 const HIDDEN_FROM_VARIANTS: [&str; 3] = [
     "placements that differ only in the ids of nodes",
     "gossip between nodes that agree",
@@ -264,8 +265,9 @@ impl Finding {
     /// describes. Returns `None` if no such search has ended.
     pub fn delays_in(&self, gap: Gap) -> Option<u8> {
         let delays = self.heartbeats?;
-        // The searches with missed heartbeats also try the disk check, if the model supports it. A
-        // check that continues a saved run may have to drop it, so its report never claims it.
+        // The searches with missed heartbeats also try the disk check, if the model supports it.
+        // But a check that continues a saved run may have to omit the disk check. So its report
+        // never says that the disk check was searched.
         let is_searched = match gap {
             Gap::Heartbeats => true,
             Gap::DiskCheck => !self.space.has_past && self.space.model().checking_disks().is_some(),

@@ -53,7 +53,7 @@
 //!
 //! There are two abstractions. The usual one replaces background repair by merges at any time. The
 //! *coarse form* also follows only one request at a time, and so has far fewer states.
-//! `docs/search.md` describes each search.
+//! `checker/README.md` describes each search.
 //!
 //! # The loop
 //!

@@ -19,11 +19,12 @@ use std::time::Duration;
 /// The result of a [`Check`](super::Check). Start with [`Report::findings`], or print it.
 #[derive(Clone, Debug)]
 pub struct Report {
-    /// The model of the scenario, with the keys where their names hash to.
+    /// The model of the scenario. Each key is at the ring position that its name hashes to.
     pub model: ClusterModel,
     pub(crate) space: Arc<SearchSpace>,
-    /// The results, in this order: built-in properties, a user's properties and the examples of
-    /// mechanisms, and outcomes. Properties that the chosen engine cannot check are left out.
+    /// The results. Those for built-in properties come first. Then come those for a user's
+    /// properties and for examples of mechanisms, and last those for outcomes. Properties that the
+    /// chosen engine cannot check are left out.
     pub(crate) findings: Vec<Finding>,
     /// The counts of the searches, with one entry (a *pass*) for each group of goals.
     pub(crate) passes: Vec<(GoalGroup, Exploration<Action>)>,
@@ -237,7 +238,8 @@ impl Report {
         self.passes.iter().map(|(_, pass)| pass)
     }
 
-    /// The pass for all properties except `linearizable`, if the scenario has such a property.
+    /// Returns the combined result of the searches (the *pass*) for all built-in properties except
+    /// `linearizable`. Returns `None` if the scenario has no such property.
     pub fn main(&self) -> Option<&Exploration<Action>> {
         self.pass_of(GoalGroup::Main)
     }

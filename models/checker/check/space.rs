@@ -25,7 +25,8 @@ impl SearchSpace {
         Arc::new(SearchSpace { placed, has_past, unmet: OnceLock::new() })
     }
 
-    /// The model in which the keys lie as the scenario names them.
+    /// The model in which each key has the name, and so the ring position, that the scenario gives
+    /// it.
     pub(crate) fn model(&self) -> &ClusterModel {
         &self.placed.models[0]
     }

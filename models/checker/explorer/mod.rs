@@ -23,7 +23,6 @@ pub use ports::listen;
 pub use verdicts::Explorer;
 
 use crate::cluster_model::{Action, ClusterModel};
-use crate::search::Space;
 use ::stateright::Model;
 use dynamo_actor::model::ActorCluster;
 use std::fmt::Debug;

@@ -24,9 +24,9 @@ pub(super) struct Reserved {
 }
 
 impl Reserved {
-    /// Reserves a port at a random loopback address. Stateright's server cannot refuse the requests
-    /// of other web sites, so these must not be able to find it. A system with only one loopback
-    /// address, such as macOS, uses that address.
+    /// Reserves a port at a random loopback address. Stateright's server cannot refuse requests
+    /// from other web sites in the user's browser, so its address must be hard to guess. On a
+    /// system with only one loopback address, such as macOS, the function uses that address.
     pub(super) fn on_loopback() -> Result<Reserved, ExplorerError> {
         let [a, b, c, ..] = RandomState::new().hash_one(()).to_le_bytes();
         let hidden = SocketAddr::from((Ipv4Addr::new(127, a.max(1), b, c.clamp(1, 254)), 0));

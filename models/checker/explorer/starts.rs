@@ -8,7 +8,6 @@
 use super::{Encodes, joined};
 use crate::check::planning::goal::Goal;
 use crate::cluster_model::Action;
-use crate::search::Space;
 use crate::trace::Trace;
 use ::stateright::Model;
 

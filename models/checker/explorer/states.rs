@@ -13,7 +13,6 @@ use crate::cluster_model::hashed::fingerprint;
 use crate::cluster_model::{Action, ClusterModel};
 use crate::cluster_model::{BEYOND_THE_BOUND, WithinBound};
 use crate::scenario::{Property, Sought};
-use crate::search::Space;
 use crate::trace::{Trace, svg};
 use ::stateright::Model;
 use serde_json::{Value, json};
@@ -228,7 +227,8 @@ impl<'a, M: Encodes> States<'a, M> {
         let at = self.position(path)?;
         let next = (0..).map_while(|index| self.next(at.clone(), index));
         let mut views = Vec::from_iter(next.map(|next| self.view(&next)));
-        // Two actions can differ only in details that their text omits.
+        // Two different actions can have the same text, because the text omits some details. Number
+        // the repeated texts, so that the user can tell the actions apart.
         let mut counts = BTreeMap::new();
         for view in &mut views {
             let action = view["action"].as_str().unwrap_or_default().to_owned();

@@ -138,9 +138,11 @@ fn least(cluster: &Cluster, promise: Promise) -> Least {
             false => Least::Nothing,
             true if has_fallbacks => Least::Example(Fault::Timeout),
             // If R = 1 and the cluster has exactly N nodes, the coordinator of a read is an owner,
-            // and stores the value that it returns. One fault then cannot make the value disappear.
-            // In other clusters, one lost disk is enough: a read may depend on a single owner's
-            // copy, and that owner can restore its data from owners that lack the write.
+            // and stores the value that it returns. One fault then cannot make the value disappear,
+            // unless durability is buffered (`forgets`). In all other cases one fault is enough: a
+            // read may depend on a single owner's copy. That owner can lose its disk and restore
+            // its data from owners that lack the write. With buffered durability, a crash is
+            // enough.
             true if waits && r == 1 && cluster.nodes == n && !forgets => Least::More,
             true => lost_disk,
         },

@@ -16,8 +16,9 @@ use dynamo_protocol::message::AnyLayout;
 const MAX_CONFIRMATIONS: usize = 24;
 
 impl ClusterModel {
-    /// Returns a clause on the first invariant that an event of the change in progress breaks at
-    /// `host`. The events are the operator's commands, and all confirmations that the node awaits.
+    /// Applies the events of the layout change in progress to copies of `host`, and describes the
+    /// first invariant that an event breaks. The events are the operator's commands, and all
+    /// confirmations that the node awaits. Does nothing unless the node has an open request.
     pub(super) fn breach_in_a_change(&self, host: &Host) -> Option<String> {
         let node = host.up().filter(|node| node.pending().next().is_some())?;
         node.membership()?.change()?;

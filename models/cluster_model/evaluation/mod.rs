@@ -3,6 +3,7 @@
 //! | file | job |
 //! |---|---|
 //! | `invariants.rs` | decides after which steps each invariant is evaluated, and implements the simple invariants |
+//! | `busy_changes.rs` | applies the events of a layout change to copies of a node with an open request |
 //! | `shown.rs`, `members.rs` | extracts the copies that properties read; decides how former members count |
 //! | `no_lost_write.rs` | `no-lost-write` and `durable-f` |
 //! | `convergence.rs` | whether the replicas agree, for `converges` and `can-converge` |

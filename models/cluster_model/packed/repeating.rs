@@ -26,7 +26,8 @@ use dynamo_scenario::{Kind, Property};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
-/// The most messages in a set. A variant's idle steps can send new messages for ever.
+/// The maximum number of messages in a set. The limit is needed because a variant's idle steps can
+/// keep sending new messages for ever.
 pub const MAX_BACKGROUND_MESSAGES: usize = 2_000;
 
 /// The sets of background messages that the states of one packed model refer to.
@@ -63,7 +64,8 @@ impl Repeating {
             || scenario.expiry.is_on()
             || scenario.faults.disk_check
             || scenario.membership.is_some();
-        // `unique-dots` and a condition on the nodes read the messages in flight.
+        // `unique-dots` and an outcome's conditions on the nodes read the messages in flight. They
+        // would miss the messages in the set, so this model cannot decide them.
         let is_hidden = |it: Property| it.is_about_continuations() || it == Property::UniqueDots;
         !bounds_lateness
             && !property.is_some_and(is_hidden)

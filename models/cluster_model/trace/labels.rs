@@ -1,4 +1,5 @@
-//! Marks a trace as the run of a user's property or application, and answers small questions on it.
+//! Small helpers of a trace: mark it as the run of a user's property or application, list its
+//! actions, draw it for the Explorer, and test it for concurrent puts.
 
 use super::{Refuted, Trace};
 use crate::state::Action;

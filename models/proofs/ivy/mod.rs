@@ -4,8 +4,9 @@
 //! An action with `ensure` is a theorem. If a model has several `after init` blocks, they run in
 //! the order in which they are written.
 //!
-//! The parser refuses each form that Ivy could read in another way, such as a constant whose name
-//! begins with a capital. A form with only one reading opens, even if Ivy is stricter.
+//! The parser rejects any syntax that Ivy could interpret differently, such as a constant whose
+//! name begins with a capital. It accepts syntax with only one possible meaning, even if Ivy
+//! rejects it.
 //!
 //! The solver and the refinement check both work on this syntax tree.
 

@@ -32,7 +32,7 @@ impl<'a> Tokens<'a> {
     pub(super) fn new(text: &'a str) -> Parsed<Tokens<'a>> {
         let (mut rest, mut comment) = (Vec::new(), Vec::new());
         for (line, text) in (1..).zip(text.lines().flat_map(|line| line.split('\r'))) {
-            // Ivy 1.6 gives the operators other precedences.
+            // Accept only Ivy 1.7 and 1.8, because operators have other precedences in Ivy 1.6.
             if let Some(language) = text.strip_prefix("#lang").map(str::trim)
                 && line == 1
                 && !matches!(language, "ivy1.7" | "ivy1.8")
@@ -93,7 +93,8 @@ impl<'a> Tokens<'a> {
         }
     }
 
-    /// Consumes a name that the model introduces. A use of it must not read as a keyword.
+    /// Consumes a name that the model declares. Rejects `true`, `false`, `forall` and `exists`,
+    /// because a formula would read such a name as a keyword.
     pub(super) fn new_name(&mut self) -> Parsed<&'a str> {
         let name = self.name()?;
         if matches!(name, "true" | "false" | "forall" | "exists") {

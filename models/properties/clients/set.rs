@@ -160,18 +160,22 @@ impl Set {
             }
         }
         let session = self.sessions.entry(read.client.clone()).or_default();
+        // For each property, count the elements that the read lacks although it must have them.
+        let mut missed = BTreeMap::new();
         for (name, element) in &self.elements {
-            let known = session.entry(name.clone()).or_default();
+            let (known, earlier) = (session.entry(name.clone()).or_default(), wrong.len());
             check(name, element, present.contains(name), read, known, &mut wrong);
-        }
-        let lost = wrong.iter().filter(|(property, _)| *property == Property::NoLostWrite).count();
-        if let Some((_, why)) = wrong.iter_mut().find(|(one, _)| *one == Property::NoLostWrite)
-            && lost > 1
-        {
-            *why += &format!(" ({lost} of {} elements are lost)", self.elements.len());
+            for (property, _) in wrong[earlier..].iter().filter(|_| !present.contains(name)) {
+                *missed.entry(*property).or_insert(0) += 1;
+            }
         }
         wrong.sort_by_key(|(property, _)| *property);
         wrong.dedup_by_key(|(property, _)| *property);
+        for (property, why) in &mut wrong {
+            if let Some(count @ 2..) = missed.get(property) {
+                *why += &format!(" ({count} of {} elements are missing)", self.elements.len());
+            }
+        }
         wrong
     }
 }

@@ -1,5 +1,6 @@
-//! Variants and properties on which a careless search with repeating background messages, or one
-//! that prunes messages, gives a wrong verdict.
+//! Tests variants and properties that are traps for two state-space reductions: repeating
+//! background messages, and pruning messages. A careless implementation of either reduction would
+//! give a wrong verdict on them.
 
 use crate::scenario;
 use dynamo_models::check::{Check, Encoding, Method, Status};

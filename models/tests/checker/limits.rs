@@ -168,7 +168,7 @@ fn no_limit_changes_a_verdict_of_the_full_model() {
 fn no_limit_closes_a_gap() {
     let rest = "faults.crashes = 1\nexpect.no-lost-write = 'holds'";
     let put = scenario("nodes = 3, n = 3, r = 2, w = 2, anti-entropy = 'off'", "put k@0", rest);
-    let [plain, limited] = [None, Some(600)].map(|states| {
+    let [plain, limited] = [None, Some(200)].map(|states| {
         Check::new(&put).limits(Limits { states, ..Limits::default() }).run().unwrap()
     });
     assert_ne!(plain.method(Property::NoLostWrite), limited.method(Property::NoLostWrite));

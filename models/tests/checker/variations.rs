@@ -1,5 +1,6 @@
-//! Tests that a run with other owners, with clocks that disagree or with a late put is the verdict,
-//! and that a cause names only faults that it needs.
+//! Tests the *variations* of a scenario that a check also tries: other owners of the key, clocks
+//! that disagree, and a late put. A counterexample in a variation must decide the verdict. Also
+//! tests that the explanation of a counterexample names only the faults that the violation needs.
 
 use crate::{all_up_to, sampled, scenario};
 use dynamo_models::check::{Check, Outcome, Report, Status, Variation};
@@ -9,7 +10,8 @@ fn checked(scenario: &Scenario) -> Report {
     Check::new(scenario).run().unwrap()
 }
 
-/// Returns the only conclusion on `scenario`: its status, its variation and its words.
+/// Checks `scenario`, which must ask for one property or outcome. Returns the status, the variation
+/// that decided it (if any), and the text of the verdict and its cause.
 fn concluded(scenario: &Scenario) -> (Status, Option<Variation>, String) {
     let conclusion = checked(scenario).conclusions().remove(0);
     let words = format!("{} {}", conclusion.verdict(), conclusion.cause().unwrap_or_default());
@@ -19,7 +21,7 @@ fn concluded(scenario: &Scenario) -> (Status, Option<Variation>, String) {
 #[test]
 fn a_run_with_clocks_that_disagree_is_the_verdict_unless_the_file_excludes_it() {
     let cluster =
-        "nodes = 2, n = 2, r = 2, w = 2, versioning = 'last-writer-wins', anti-entropy = 'off'";
+        "nodes = 2, n = 2, r = 2, w = 1, versioning = 'last-writer-wins', anti-entropy = 'off'";
     let asking = |faults: &str| {
         let rest = format!("faults = {{ {faults} }}\nexpect = {{ regular = '?' }}");
         concluded(&scenario(cluster, "put k@0, put k@1, get k@0", &rest))

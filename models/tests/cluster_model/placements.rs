@@ -56,11 +56,14 @@ fn a_limit_before_the_last_placement_leaves_the_verdict_open() {
     let scenario = two_zones("ababa", "no-lost-write='holds'");
     let whole = checked(&scenario);
     assert_eq!(whole.outcome(), Outcome::AsExpected);
-    let first = checked(&with_key(&scenario, &lists(&scenario)[0])).unique();
-    assert!(first < whole.unique(), "{}", whole.bounds());
-    let limits = Limits { states: Some(first + 1), ..Limits::default() };
-    let limited = Check::new(&scenario).limits(limits).run().expect("a cluster");
-    assert_eq!(limited.outcome(), Outcome::Inconclusive);
+    let within = |scenario: &Scenario, states| {
+        let limits = Limits { states: Some(states), ..Limits::default() };
+        Check::new(scenario).limits(limits).run().expect("a cluster").outcome()
+    };
+    let first = with_key(&scenario, &lists(&scenario)[0]);
+    let mut limits = (0..20).map(|power| 1 << power);
+    let enough = limits.find(|states| within(&first, *states) == Outcome::AsExpected).unwrap();
+    assert_eq!(within(&scenario, enough), Outcome::Inconclusive);
 }
 
 fn with_key(scenario: &Scenario, key: &str) -> Scenario {

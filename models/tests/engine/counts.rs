@@ -232,7 +232,7 @@ fn a_limit_is_never_a_pass() {
     let scenario = scenario("nodes=3 n=3 r=2 w=2", &scripts, "timeouts=1");
     let none = Limits::default();
     for limits in [
-        Limits { states: Some(100), ..none },
+        Limits { states: Some(5), ..none },
         Limits { memory_bytes: Some(100_000), ..none },
         Limits { time: Some(Duration::ZERO), ..none },
     ] {

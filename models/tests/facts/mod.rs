@@ -1,5 +1,5 @@
 //! Tests the checker's explanations of counterexamples. An explanation (a *cause*) is a text and a
-//! list of *facts* about a run, as specified in `docs/formats.md`. These tests check that each fact
+//! list of *facts* about a run, as specified in `explain/README.md`. These tests check that each fact
 //! is true in that run.
 //!
 //! The tests share no code with the explainer, and get the facts only as JSON. They must not use

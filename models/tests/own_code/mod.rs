@@ -62,7 +62,7 @@ fn a_trace_has_the_real_values_and_keys() {
     assert_eq!(report.outcome(), Outcome::Different);
     demand_text(&report, "\n  the clients return [Ok(0), Ok(0), Ok(2)]\n");
     let text = report.finding("one v1").unwrap().trace.unwrap().to_string();
-    demand_text(&text, r#""my key" = "v2" {n0:1}, "two \"words\"" {n0:2}"#);
+    demand_text(&text, r#""my key" = "v2" {n0:1}, "two "words"" {n0:2}"#);
     demand_text(&text, "one v1 is false.");
     assert!(!text.replace("one v1", "").contains("v1") && !text.contains("key1"), "{text}");
 }

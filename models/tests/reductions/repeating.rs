@@ -23,7 +23,9 @@ fn is_twin(action: &Action, offered: &Action) -> bool {
         {
             content(sent) == content(other)
         }
-        // A timeout costs no fault if it would wait only for background messages.
+        // Ignore whether the timeout counts as a fault, because the two models can differ in that.
+        // With repeating messages, a timeout is not a fault if it would have to wait only for
+        // background messages.
         (Action::Fire { node, timer, .. }, Action::Fire { node: other, timer: fired, .. }) => {
             (node, timer) == (other, fired)
         }
@@ -31,8 +33,10 @@ fn is_twin(action: &Action, offered: &Action) -> bool {
     }
 }
 
-/// Follows a random run of the unpruned full model, taking only the twins that `may_follow`
-/// accepts. Returns the number of steps, or the first action that is not covered.
+/// Makes a random run of the full model without pruning, and mirrors each action in the model with
+/// repeating messages. The mirror takes only matching actions (`is_twin`) that `may_follow`
+/// accepts. Returns the number of steps, or the first action after which the mirror no longer
+/// matches the full model.
 fn follow(
     scenario: &Scenario,
     seed: u64,

@@ -71,7 +71,8 @@ pub enum Command {
 
 impl Command {
     /// Returns the command that tells `node` to trust its layout, although no member has confirmed
-    /// it. It must be sent to `node` itself. On the wire it is `Up` of the receiver.
+    /// it. The command must be sent to `node` itself, because it is encoded as `Up` with the
+    /// receiver's own id.
     pub fn confirm(node: NodeId) -> Command {
         Command::Up(node)
     }

@@ -168,6 +168,7 @@ pub enum Refusal {
 
 impl Refusal {
     /// The refusal of a node that has started with an empty or old disk, and waits for a member to
-    /// confirm its layout. On the wire it is `Busy`, and a client treats it alike. Only the node's status distinguishes the two cases.
+    /// confirm its layout. It is the same value as `Busy`, so a client handles both in the same
+    /// way. Only the node's status distinguishes the two cases.
     pub const UNCONFIRMED: Refusal = Refusal::Busy;
 }

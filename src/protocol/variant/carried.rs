@@ -1,4 +1,5 @@
-//! A variant's messages and timers, as the rest of the project carries them.
+//! The forms in which the rest of the project handles a variant's messages and timers without
+//! knowing their types: `Custom` is an encoded message, and `Alarm` identifies a timer.
 
 use super::{Data, Role, Variant, encode};
 use crate::message::{self, AnyLayout, Message, SameLayout};
@@ -22,10 +23,13 @@ pub struct Custom {
     printer: Printer,
 }
 
-/// Prints the body of a message. It is not sent, and comparisons ignore it.
+type Print = fn(&[u8], Option<&dyn Renumbering>) -> Option<String>;
+
+/// Turns the encoded body of a message into text for traces. The printer is not serialized, so a
+/// message from the network has an empty one. Comparisons and hashes ignore the printer.
 #[derive(Clone, Debug, Default)]
 struct Printer {
-    print: Option<fn(&[u8], Option<&dyn Renumbering>) -> Option<String>>,
+    print: Option<Print>,
     /// The text with the numbers that a user sees, once the message has been renumbered.
     text: Option<String>,
 }
@@ -66,7 +70,6 @@ impl Custom {
     }
 
     /// Makes the message print its ids with `numbers`.
-    #[doc(hidden)]
     pub fn renumber(&mut self, numbers: &dyn Renumbering) {
         self.printer.text = self.print(Some(numbers));
     }
@@ -115,11 +118,14 @@ impl Message {
         }
     }
 
-    /// Returns the message as one of the variant `V`, if it is one.
+    /// Decodes this message as a message of the variant `V`. Returns `None` if it is a message of
+    /// the shipped protocol, cannot be decoded, or is labelled with the wrong role.
     pub fn of_variant<V: Variant>(&self) -> Option<V::Msg> {
         let custom = self.custom()?;
         let msg = postcard::from_bytes(&custom.body).ok()?;
-        // The node's guards go by the role, so a message with a wrong role has escaped them.
+        // The node decides from the label (`custom.role`, and `SameLayout` or `AnyLayout`) which
+        // checks a message must pass. Reject a message whose label does not match its body, because
+        // it may have skipped some of these checks.
         let is_guarded = V::role(&msg) == custom.role && self.is_bound() != self.is_answer();
         is_guarded.then_some(msg)
     }

@@ -1,15 +1,20 @@
 //! A user's variant of the protocol: an actor that wraps a [`Node`](crate::node::Node).
 //! `docs/variants.md` is the manual.
 //!
+//! The *shipped* protocol is this crate's own, without a variant. The node's *guards* are the
+//! checks that it applies to a message before it handles it, such as whether the sender uses the
+//! same layouts.
+//!
 //! A variant's code is part of the [`Config`](crate::config::Config), and its state is part of the
-//! node. So whatever runs a node runs the variant: the checker, the simulator and a real server.
+//! node. So the checker, the simulator and a real server all run the variant when they run the
+//! node.
 //!
 //! | file | job |
 //! |---|---|
 //! | `out.rs` | what a variant can do in one step |
-//! | `running.rs` | passes each input to the variant, inside the node's guards |
+//! | `running.rs` | passes each input to the variant, after the guards have checked a message |
 //! | `protocol.rs` | erases the variant's types, so that no other type is generic over a variant |
-//! | `carried.rs` | the variant's messages and timers, as the rest of the project carries them |
+//! | `carried.rs` | the encoded forms of the variant's messages and timers |
 
 mod carried;
 mod out;
@@ -31,7 +36,8 @@ use serde::{Deserialize, Serialize};
 
 /// A variant of the protocol. Each method must depend only on its arguments.
 ///
-/// No method is called while the node is stopped, or checks whether its disk is an old backup.
+/// No method is called while the node is stopped, or while it waits for the result of its check
+/// whether its disk is an old backup.
 #[allow(unused_variables)]
 pub trait Variant: Sized + Send + Sync + 'static {
     /// Part of the cluster's identity: nodes with different names refuse each other. Put a version
@@ -47,8 +53,9 @@ pub trait Variant: Sized + Send + Sync + 'static {
     /// Says which part a message plays in a client's request.
     fn role(msg: &Self::Msg) -> Role;
 
-    /// Returns the request that does not time out while `timer` is set, if any. The checker knows
-    /// no durations, so this is the only way to make a retry come before the timeout.
+    /// Returns the id of the request whose timeout `timer` postpones, if any. That request cannot
+    /// time out while `timer` is set. The checker ignores durations, so this is the only way to
+    /// ensure that a retry comes before the timeout.
     fn postpones(timer: &Self::Timer) -> Option<RequestId> {
         None
     }
@@ -80,8 +87,9 @@ impl<T> Data for T where
 {
 }
 
-/// The part that a variant's message plays. A server repeats a `Read` or a `Write` while its
-/// request waits for the receiver. Only answers are accepted from a node that uses other layouts.
+/// The part that a variant's message plays in a client's request. A server retransmits a `Read` or
+/// a `Write` while the request waits for the receiver's answer. If sender and receiver use
+/// different layouts, the receiver accepts only `ReadAnswer` and `WriteAnswer`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Role {
     /// Asks a replica on behalf of a get.
@@ -96,8 +104,9 @@ pub enum Role {
     Background,
 }
 
-/// The sender of a message. It includes the layouts that the sender used, so that an answer which a
-/// variant has kept cannot count under later layouts.
+/// The sender of a message, with the view of the layouts that it had when it sent the message. A
+/// variant may keep an answer and deliver it later. The stored view then prevents that answer from
+/// counting as if it had been sent under newer layouts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Peer {
     /// The sender.

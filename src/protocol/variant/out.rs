@@ -13,14 +13,16 @@ use core::time::Duration;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// The shipped node, and the effects of this step so far.
+/// A variant's interface during one step. It gives access to the wrapped node, which runs the
+/// shipped protocol, and it collects the step's effects.
 pub struct Out<'a, V: Variant> {
     /// The effects so far. A variant may change them.
     pub effects: Vec<Effect>,
     pub(super) node: &'a mut Node,
     pub(super) timers: &'a mut BTreeMap<Alarm, V::Timer>,
     pub(super) held: &'a mut BTreeSet<RequestId>,
-    /// The clock and the unused epoch of this step's input. A timer has none.
+    /// The timestamp and the fresh epoch that came with this step's input. `None` unless the input
+    /// is a client's request or a peer's message.
     pub(super) ambient: Option<Ambient>,
     /// The request that this step's input belongs to.
     pub(super) request: Option<RequestId>,
@@ -45,10 +47,12 @@ impl<V: Variant> Out<'_, V> {
         self.node.store_mut()
     }
 
-    /// Lets the shipped protocol handle `input`, which may be one that the variant has kept.
+    /// Lets the shipped protocol handle `input`. The input may be from this step, or the variant
+    /// may have kept it from an earlier step.
     pub fn handle(&mut self, mut input: Input) {
-        // The epoch of a kept input may have been used since, and two writes would then get the
-        // same id. So derive an epoch from the request, whose id is unique.
+        // An input of another request was kept from an earlier step, and the node may have used its
+        // epoch since. Two writes would then get the same dot. So derive a new epoch from the
+        // request's id, which is unique.
         if let Some(id) = request_of(&input).filter(|id| self.request != Some(*id))
             && let Input::Client { ambient, .. } | Input::Peer { ambient, .. } = &mut input
         {
@@ -62,7 +66,9 @@ impl<V: Variant> Out<'_, V> {
     /// Lets the shipped protocol handle `message`, as if `from` had sent it.
     ///
     /// # Panics
-    /// If a timer delivers a forwarded put. Only the put's own [`Input`] has the time for its stamp.
+    /// If `message` is a forwarded put and this step has no timestamp, as in a timer's step. The
+    /// put needs a timestamp for its version. Keep the put's [`Input`] and call [`Out::handle`]
+    /// instead.
     pub fn deliver(&mut self, from: Peer, message: impl Into<Message>) {
         let message = message.into();
         let is_put = matches!(message, Message::AnyLayout(AnyLayout::Forward(_)));
@@ -71,7 +77,9 @@ impl<V: Variant> Out<'_, V> {
         self.handle(Input::Peer { from: from.id, view: from.view, message, ambient });
     }
 
-    /// Replaces each message of this step for which `own` returns one of the variant's.
+    /// Calls `own` with the receiver and the content of each message that this step has sent so
+    /// far. If `own` returns a message of the variant, that message is sent in place of the
+    /// original.
     pub fn replace(&mut self, mut own: impl FnMut(NodeId, &Message) -> Option<V::Msg>) {
         for effect in &mut self.effects {
             if let Effect::Send { to, message, .. } = effect
@@ -90,15 +98,16 @@ impl<V: Variant> Out<'_, V> {
     /// Sends a message of the shipped protocol.
     ///
     /// # Panics
-    /// If `to` is this node. The model would take such a message for a late put, and a server would
-    /// drop it.
+    /// If `to` is this node. The checker's model would mistake such a message for a late put, and a
+    /// real server would drop it.
     pub fn send_shipped(&mut self, to: NodeId, message: impl Into<Message>) {
         assert!(to != self.node.id(), "a node cannot send to itself");
         self.effects.push(Effect::Send { to, view: self.node.view(), message: message.into() });
     }
 
-    /// Keeps a client's request open that the shipped node does not have, or has answered. Unless
-    /// a reply leaves before the request's timeout, the client is told that it has timed out.
+    /// Keeps the client's request `id` open on behalf of the variant, and starts its timeout. Use
+    /// this if the variant has not passed the request to the shipped protocol, or holds back that
+    /// protocol's reply. If no reply is sent before the timeout, the client gets `TimedOut`.
     pub fn hold(&mut self, id: RequestId) {
         self.held.insert(id);
         self.effects.push(Effect::SetTimer { timer: Timer::Request(id), delay: Delay::Request });
@@ -109,7 +118,7 @@ impl<V: Variant> Out<'_, V> {
         self.held.contains(&id)
     }
 
-    /// Sets a timer, or moves it if it is set.
+    /// Sets `timer` to fire after the time `after`. If an equal timer is already set, it restarts.
     pub fn set_timer(&mut self, timer: V::Timer, after: Duration) {
         let (alarm, ms) = (Alarm::of(&timer), after.as_millis().try_into().unwrap_or(u32::MAX));
         self.timers.insert(alarm, timer);

@@ -1,4 +1,5 @@
-//! Erases a variant's types, and lets a node be asked about its variant.
+//! Defines `Protocol`, which hides a variant's types so that `Node` need not be generic over them.
+//! Also has the methods of `Node` that inspect its variant.
 
 use super::Variant;
 use super::running::{Running, Typed};
@@ -31,8 +32,9 @@ impl Protocol {
         self.0.as_ref().map(|variant| variant.name())
     }
 
-    /// Returns the variant, unless it remembers nothing. A node whose variant remembers nothing
-    /// equals a shipped node, so that a trace can show the first step in which the two differ.
+    /// Returns the variant, unless its memory is blank: the default state, no timers and no held
+    /// requests. A node with a blank variant compares equal to a node without a variant, so that a
+    /// trace can show the first step in which the two differ.
     fn with_memory(&self) -> Option<&dyn Running> {
         self.0.as_deref().filter(|variant| !variant.is_blank())
     }
@@ -54,7 +56,6 @@ impl Node {
     }
 
     /// Describes the memory of the node's variant; `None` if there is nothing to show.
-    #[doc(hidden)]
     pub fn describe_variant(&self, numbers: &dyn Renumbering) -> Option<String> {
         self.protocol.with_memory().map(|variant| variant.describe(numbers))
     }

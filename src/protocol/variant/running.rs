@@ -1,4 +1,5 @@
-//! Passes each input to a variant, inside the node's guards, and keeps the variant's memory.
+//! Passes each input to a variant, and keeps the variant's memory. A message of the variant reaches
+//! it only after the node's own checks (its guards) have accepted that message.
 
 use super::out::request_of;
 use super::{Alarm, Out, Peer, Variant, encode};
@@ -144,7 +145,9 @@ fn dispatch<V: Variant>(code: &V, state: &mut V::State, input: Input, out: &mut 
                 code.on_timeout(state, timer, out);
             }
         }
-        // The shipped node applies its guards first, and notes if the message has passed them.
+        // Give the variant's message to the shipped node first, so that the node's guards apply. If
+        // the message passes them, the node emits the note `Ignored::OfVariant`. Only then does the
+        // variant get the message.
         Input::Peer { from, view, ref message, .. } if message.custom().is_some() => {
             let msg = message.of_variant::<V>();
             out.handle(input);
@@ -159,8 +162,9 @@ fn dispatch<V: Variant>(code: &V, state: &mut V::State, input: Input, out: &mut 
     }
 }
 
-/// Resets the variant's memory and calls `on_start`. The model discards the messages of a node's
-/// first start, so they are dropped everywhere.
+/// Resets the variant's memory and calls `on_start`. Drops the messages that `on_start` sends. The
+/// checker's model discards the messages of a node's first start, and real nodes must behave like
+/// the model.
 fn start<V: Variant>(code: &V, state: &mut V::State, out: &mut Out<V>) {
     let mut effects = take(&mut out.effects);
     let old_timers = take(out.timers).into_keys();

@@ -42,14 +42,14 @@ impl ConfigFile {
             config.hosts.entry(name.clone()).or_insert_with(|| host.to_string());
         }
         config.allow_remote |= remote;
-        if names.listen.is_none() {
-            config.check().map_err(|error| bad(file, error))?;
-        }
         // Resolve paths against the configuration file's folder. If they were relative to the
         // working directory, a node started elsewhere would find an empty data folder.
         config.data = file.with_file_name("").join(&config.data);
         config.journal = config.journal.map(|journal| file.with_file_name("").join(journal));
         config.secrets = config.secrets.map(|secrets| file.with_file_name("").join(secrets));
+        if names.listen.is_none() {
+            config.check().map_err(|error| bad(file, error))?;
+        }
         Ok(ConfigFile { config, names, path: file.into() })
     }
 

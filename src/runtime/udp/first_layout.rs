@@ -1,8 +1,9 @@
 //! Computes a cluster's first layout once. For 300 founders and 16,384 partitions that takes a
 //! second, because the founders join one by one.
 //!
-//! A process keeps the layout in memory, and a large one also in the data folder. That file is only
-//! a cache: a node computes the layout again if the file is missing, damaged or of other settings.
+//! A process keeps the layout in memory. For a large cluster, it also saves the layout in the data
+//! folder. That file is only a cache: a node computes the layout again if the file is missing, is
+//! damaged, or was written for other settings.
 
 use super::config::NodeConfig;
 use anyhow::Result;

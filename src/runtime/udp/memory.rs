@@ -11,8 +11,9 @@ use dynamo_protocol::ids::Key;
 use dynamo_protocol::message::{AnyLayout, Message};
 use std::path::Path;
 
-/// The reserve is this fraction of the memory that the node uses. A small node therefore keeps
-/// working on a machine whose memory other programs have nearly filled.
+/// The reserve is the memory that the node uses, divided by this number, within the two limits
+/// below. A small node thus has a small reserve, and keeps working on a machine whose memory other
+/// programs have nearly filled.
 const RESERVE_DIVISOR: u64 = 3;
 const MIN_RESERVE_BYTES: u64 = 32 << 20;
 const MAX_RESERVE_BYTES: u64 = 1 << 30;
@@ -32,7 +33,8 @@ impl Headroom {
     pub(super) fn look(&mut self, start_bytes: u64) {
         let root = Path::new("/");
         let Some(used) = dynamo_memory::taken() else { return };
-        // Under a limit of the process, the allocator can fail long before its pages are all in use.
+        // Under `ulimit -v` or `ulimit -d`, an allocation can fail long before the pages in use
+        // reach the limit. So also try an allocation, to see how much the allocator really grants.
         let wanted = start_bytes + 2 * reserve(used);
         let in_process =
             dynamo_memory::left_in_process(root).map(|left| allocatable(left.min(wanted)));
@@ -92,8 +94,8 @@ fn reserve(used: u64) -> u64 {
     (used / RESERVE_DIVISOR).clamp(MIN_RESERVE_BYTES, MAX_RESERVE_BYTES)
 }
 
-/// Returns about the largest size up to `bytes` that the allocator grants now. The block is never
-/// written, so it takes no physical memory.
+/// Returns roughly the largest block size, up to `bytes`, that the allocator grants now. It finds
+/// the size by trial allocations. These are never written to, so they take no physical memory.
 fn allocatable(mut bytes: u64) -> u64 {
     let is_granted = |bytes: u64| {
         let mut block = Vec::<u8>::new();

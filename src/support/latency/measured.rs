@@ -129,7 +129,8 @@ fn samples<'a>(
     let (mut samples, mut sections, mut filled) = (Vec::new(), BTreeSet::from([section]), 0);
     let (units, mut comments) = (column_of_units(layout), 0);
     for row in rows(text, layout.separator).filter(|row| row.line > layout.end) {
-        // A row such as `#cart,900` only looks like a comment: it has a delay in its place.
+        // A row such as `#cart,900` starts like a comment. It is data, because it has a number in
+        // the column of delays.
         let has_delay = layout.column > 0
             && row.cells.len() == layout.heading.len()
             && Number::of(row.cell(layout.column), 1.0).is_some();

@@ -48,10 +48,12 @@ pub fn has_ending(path: impl AsRef<Path>, ending: &str) -> bool {
     path.as_ref().extension().is_some_and(|own| own.eq_ignore_ascii_case(ending))
 }
 
-/// Quotes one word of an advised command for a shell. Bytes that are not UTF-8 are replaced.
+/// Quotes `word` for a shell, for use in a command that is suggested to the user. Bytes that are
+/// not UTF-8 are replaced.
 pub fn quoted(word: impl AsRef<OsStr>) -> String {
     let word = word.as_ref().to_string_lossy();
-    // The library also quotes `=` and `,`, which are in most of our flags' values.
+    // Return a plain word unquoted. `shlex` would quote any word with `=` or `,`, and most values
+    // of our flags contain one of them.
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_./=,:@%+".contains(letter);
     if !word.is_empty() && word.chars().all(is_plain) {
         return word.into();

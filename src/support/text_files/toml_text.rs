@@ -1,5 +1,6 @@
-//! Parses the TOML that users write. The `toml` crate limits the parts of a key and the nesting of
-//! tables, but not their product, so a text of 2 KB could overflow the stack.
+//! Parses the TOML that users write, and limits how deeply it nests. The `toml` crate limits the
+//! parts of a dotted key and the nesting of tables separately. The two multiply, so without our
+//! limit a text of 2 KB could overflow the stack.
 
 use serde::de::DeserializeOwned;
 use std::fmt;
@@ -44,7 +45,8 @@ impl std::error::Error for Unreadable {}
 
 /// Parses `text` into a tree that knows the place of each key and value.
 pub fn parse(text: &str) -> Result<Spanned<DeTable<'_>>, Unreadable> {
-    // `outer` has the depth inside each open bracket, and `dots` counts those of the present key.
+    // `outer` holds the nesting depth inside each open bracket. `dots` counts the dots of the
+    // current key.
     let (mut outer, mut dots) = (Vec::new(), 0);
     for token in Source::new(text).lex() {
         let depth = outer.last().unwrap_or(&0) + dots;

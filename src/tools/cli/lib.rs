@@ -213,13 +213,14 @@ fn table<'a>(header: impl IntoIterator<Item = &'a str>) -> Table {
     table
 }
 
-/// Returns the cells of a table's row, with a user's names in them made visible.
+/// Converts `cells` to the texts of a table row. Escapes unprintable characters, which a name from
+/// the user may contain.
 fn cells(cells: impl IntoIterator<Item: Display>) -> Vec<String> {
     cells.into_iter().map(|cell| visible(&cell.to_string())).collect()
 }
 
-/// Escapes the characters of `text` that a terminal would obey, except tabs and line breaks. A name
-/// from a file or a node can then not recolour or erase the output.
+/// Escapes the control characters below U+0020 in `text`, except tabs and line breaks. This stops a
+/// name from a file or a node from recolouring or erasing the terminal's output.
 fn harmless(text: impl Display) -> String {
     let is_obeyed = |letter: char| letter < ' ' && !"\t\n\r".contains(letter);
     let text = text.to_string();

@@ -79,8 +79,8 @@ const FIELDS: &[(&str, &str)] = &[
     ("durability", "Disk"),
 ];
 
-/// Renders the form field for the setting `key`, filled with its value in `query`, even if that is
-/// refused. If `query` has no such field, the value comes from `cluster`.
+/// Renders the form field for the setting `key`. The field shows the value in `query`, even if that
+/// value is invalid. If `query` has no such value, the field shows that of `cluster`.
 pub(crate) fn setting(key: &str, cluster: &Cluster, query: &Query) -> Markup {
     let Some(setting) = SETTINGS.iter().find(|setting| setting.key == key) else { return html! {} };
     let label = FIELDS.iter().find(|(known, _)| *known == key).map_or(key, |(_, label)| label);

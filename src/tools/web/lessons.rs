@@ -65,7 +65,8 @@ const DELETES: [(&str, &str, (&str, bool)); 3] = [
 
 /// The name of the form field in the lesson about carts. Its values are the names of [`Merge`].
 const MERGE: &str = "clients-merge-by";
-/// The merge with which that lesson opens. It must not solve the first task.
+/// The merge that is preselected in the lesson about carts. It must not solve the lesson's first
+/// task.
 const FIRST_MERGE: Merge = Merge::ObservedRemove;
 
 /// Returns the cost that exercises ask the user to minimise: R + W, plus 1 if read repair is

@@ -24,7 +24,8 @@ impl WorkersKey {
         WorkersKey(blake3::derive_key("dynamo check --workers", secret))
     }
 
-    /// Returns the proof that `side` sends after the caller's `hello` and the other's `challenge`.
+    /// Returns the keyed hash with which `side` proves that it has the key. The hash covers the
+    /// caller's `hello` and the answering worker's `challenge`.
     fn proof(&self, side: &str, hello: &[u8], challenge: &[u8]) -> blake3::Hash {
         blake3::keyed_hash(&self.0, &[side.as_bytes(), hello, challenge].concat())
     }

@@ -107,8 +107,9 @@ pub struct Endpoint {
     pub counters: Counters,
     /// Whether `counters` also has the bytes of the queued frames, by their kind.
     pub counts_bytes: bool,
-    /// Whether a member's message needs a stamp. A variant's node demands one, because only the
-    /// stamp tells its peers from shipped nodes.
+    /// Whether to drop a member's message that has no stamp (the id of the sender's cluster). A
+    /// node that runs a variant of the protocol sets this. Without a stamp, it cannot know whether
+    /// the sender runs the same variant or the standard protocol.
     pub demands_stamps: bool,
     from_peers: Fragments<Duration>,
     from_clients: Fragments<Duration>,

@@ -49,7 +49,7 @@ pub struct Answer {
 /// The maximum number of faults per run that an answer can consider.
 pub const MOST_FAULTS: u8 = 2;
 
-/// The most states for trying on one guarantee the faults that break another.
+/// The budget of states for each search of [`Answer::like`].
 const BORROWED_FAULT_STATES: u64 = 200_000;
 
 impl Answer {
@@ -105,9 +105,12 @@ impl Answer {
         Ok(Answer { remedies, ..answer })
     }
 
-    /// Tries on `promise` the faults that break the guarantees of `earlier`, which are answers on
-    /// one cluster. Returns `None` if the answer is known without a search, or if a short search
-    /// finds no violation with these faults.
+    /// Tests whether a set of faults that breaks another guarantee also breaks `promise`. `earlier`
+    /// has the answers for those other guarantees, all for the same cluster.
+    ///
+    /// Returns `None` if short searches find no violation with these faults. Also returns `None` if
+    /// `earlier` is empty, if the answer is known without a search, or if the cluster is too large
+    /// to search.
     pub fn like(
         earlier: &[Answer],
         promise: Promise,

@@ -7,7 +7,7 @@ use super::neighbours::{remedies, risks, wrong_choices};
 use super::{Reason, Reasons, open_choices};
 use crate::check::Conclusion;
 use crate::check::planning::budgets::{
-    BOUND_SHARE, FIRST_BUDGET, GROWTH, QUICK_BUDGET, QUICK_EFFORT, UNLIMITED, effort,
+    BOUND_SHARE, FIRST_BUDGET, GROWTH, QUICK_BUDGET, QUICK_EFFORT, effort,
 };
 use crate::check::{Check, Deadline, Report, Status};
 use crate::cluster_model::Variant;
@@ -23,15 +23,6 @@ pub(super) struct Search<'a> {
     progress: &'a mut dyn FnMut(&Progress) -> bool,
     is_stopped: bool,
     effort: u64,
-}
-
-/// The states that one check of a neighbour may visit.
-#[derive(Clone, Copy)]
-struct Budget {
-    /// The limit for all searches together.
-    states: u64,
-    /// The limit for the search of the full model with which a check begins.
-    first_states: u64,
 }
 
 impl<'a> Search<'a> {
@@ -58,14 +49,7 @@ impl<'a> Search<'a> {
                 if most.is_none() && states > FIRST_BUDGET && self.effort >= QUICK_EFFORT {
                     return self.goals;
                 }
-                let budget = Budget { states, first_states: UNLIMITED };
-                let report = self.try_choice(choice, budget, found);
-                // The first search of the full model may use all states, and still not finish. A
-                // search with a bound on delays could then find a run, but has had no turn. So the
-                // goals that are still open get a second try, which leaves it half of the states.
-                if report.as_ref().is_some_and(has_tried_no_bound) {
-                    self.try_choice(choice, Budget { first_states: states / 2, ..budget }, found);
-                }
+                self.try_choice(choice, states, found);
             }
             if states == last {
                 return self.goals;
@@ -100,22 +84,22 @@ impl<'a> Search<'a> {
     }
 
     /// Checks the neighbour with `choice` for the goals that are still open, and records what it
-    /// decides. Returns the report, or `None` if nothing is open or the search has to stop.
+    /// decides within `states` states. Returns `None` if nothing is open or the search has to stop.
     fn try_choice(
         &mut self,
         choice: &Choice,
-        budget: Budget,
+        states: u64,
         found: &mut dyn FnMut(&Reason),
-    ) -> Option<Report> {
+    ) -> Option<()> {
         let scenario = self.report.model.scenario();
         let is_open = |it: &Reasons| it.unknown.contains(choice);
-        let brief_states = Some(budget.states / BOUND_SHARE);
-        let brief = self.check_neighbour(choice, is_open, budget, brief_states)?;
+        let brief_states = Some(states / BOUND_SHARE);
+        let brief = self.check_neighbour(choice, is_open, states, brief_states)?;
         // The brief check is enough if it finds a run. But to claim that the choice prevents a run
         // (is a remedy), check again with all the searches of an ordinary check.
         let is_remedy =
             |it: &Reasons| it.verdict.run.is_some() && status_in(&brief, it).has_no_run();
-        let whole = self.check_neighbour(choice, is_remedy, budget, None);
+        let whole = self.check_neighbour(choice, is_remedy, states, None);
         for goal in self.goals.iter_mut().filter(|it| is_open(it)) {
             let report = if is_remedy(goal) { whole.as_ref()? } else { &brief };
             let caveats = match status_in(report, goal) {
@@ -140,21 +124,20 @@ impl<'a> Search<'a> {
             }
             goal.unknown.retain(|it| it != choice);
         }
-        Some(brief)
+        Some(())
     }
 
     fn check_neighbour(
         &mut self,
         choice: &Choice,
         wanted: impl Fn(&Reasons) -> bool,
-        budget: Budget,
+        states: u64,
         brief_states: Option<u64>,
     ) -> Option<Report> {
         let model = &self.report.model;
         let neighbour = choice.applied_to(&self.asking(model.scenario(), wanted)?).ok()?;
-        let mut check = Check::new(&neighbour).limits(self.limits(budget.states));
+        let mut check = Check::new(&neighbour).limits(self.limits(states));
         (check.variant, check.brief_states) = (model.variant().clone(), brief_states);
-        check.most_first_states = budget.first_states;
         self.run_check(check)
     }
 
@@ -184,14 +167,6 @@ impl<'a> Search<'a> {
         self.effort += effort(report.searches().iter().map(|it| it.states + it.probes).sum());
         Some(report)
     }
-}
-
-/// Whether the check has searched the full model, and has ended before any search with a bound on
-/// delays.
-fn has_tried_no_bound(report: &Report) -> bool {
-    let searches = report.searches();
-    searches.iter().any(|search| search.kind == "full")
-        && searches.iter().all(|search| search.delays.is_none())
 }
 
 fn asking_only(scenario: &Scenario, verdicts: &[&Conclusion]) -> Scenario {

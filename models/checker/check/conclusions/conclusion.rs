@@ -436,7 +436,8 @@ impl Report {
         {
             conclusion.untried.extend(super::clients::reservation(scenario, property));
         }
-        // The reason for a vacuous verdict may not apply in another placement.
+        // Drop the caveat on placements if the search with other owners has confirmed the verdict.
+        // A vacuous verdict keeps the caveat, because it may not be vacuous in another placement.
         if finding.covered.contains(&Variation::OtherOwners) && conclusion.empty.is_none() {
             conclusion.placement = None;
         }

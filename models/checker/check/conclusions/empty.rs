@@ -24,9 +24,9 @@ use crate::scenario::NodeNumbers;
 use crate::scenario::{Property, Versioning};
 
 impl Finding {
-    /// If a property holds or an outcome never happens only because nothing can change that,
-    /// returns the reasons, such as "no client reads after its own write". The reasons include those
-    /// of [`Report::never_happens`].
+    /// Returns the reasons why this "holds" or "never" is vacuously true, such as "no client reads
+    /// after its own write". The reasons include those of [`Report::never_happens`]. Returns `None`
+    /// if the verdict is another one, or if no such reason is known.
     pub fn why_empty(&self) -> Option<String> {
         if !self.status.has_no_run() || !self.goal.has_flag() {
             return None;

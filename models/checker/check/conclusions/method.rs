@@ -4,9 +4,11 @@ use crate::check::{Finding, Method, Report};
 use crate::cluster_model::numbers::{counted, grouped};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Returns a sentence for each kind of search that has given a verdict without a run, such as
-/// `Searched 28 states: an abstraction of the runs.` The number is the size of the searches that
-/// have decided. For open verdicts, and if each verdict has a run, it is that of all searches.
+/// Returns one sentence for each search method behind the verdicts that have no counterexample or
+/// example, such as `Searched 28 states: an abstraction of the runs.`
+///
+/// The number counts the states of the searches that decided these verdicts. It counts the states
+/// of all searches in the sentence for inconclusive verdicts, and also if every verdict has a run.
 pub fn method_line(report: &Report) -> String {
     let findings = report.properties().iter().chain(report.outcomes());
     let without_run = Vec::from_iter(findings.filter(|finding| finding.trace.is_none()));

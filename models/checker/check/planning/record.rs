@@ -12,7 +12,7 @@ use crate::search::{Exploration, Stopped};
 use std::time::Duration;
 
 /// A kind of search, which is defined by the set of runs (sequences of steps) that it visits.
-/// `docs/search.md` has the details.
+/// `checker/README.md` has the details.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Search {
     /// All runs that the scenario allows.

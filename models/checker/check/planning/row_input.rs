@@ -172,7 +172,8 @@ impl RowInput<'_> {
     }
 
     /// Whether the search with repeating background messages can decide `goal`, and is worth a try.
-    /// It is so for the checks that get no abstraction, if anti-entropy is on.
+    /// It is worth a try if anti-entropy is on and no abstraction applies. No abstraction applies
+    /// to the actors, to a user's property or to a variant.
     pub(super) fn may_repeat(&self, goal: Goal) -> bool {
         let RowInput { query, task, .. } = *self;
         let property = match goal {
@@ -250,9 +251,9 @@ impl RowInput<'_> {
         first_task.records.iter().any(|record| {
             let can_replace_quick_look = match record.plan.search {
                 Search::Full => true,
-                // In a layout change, real runs can show mistakes that the coarse abstraction (one
-                // request at a time) misses, even though it tests its assumptions about the
-                // protocol code.
+                // In a layout change, the coarse abstraction does not replace a quick search of
+                // real runs. It follows one request at a time, and can miss bugs that real runs
+                // show, even though it tests its assumptions about the protocol code.
                 Search::Coarse(_) => !self.has_gossip(),
                 _ => false,
             };

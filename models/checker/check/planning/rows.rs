@@ -23,7 +23,9 @@ use crate::scenario::MAX_BUDGET;
 
 /// The function `shortest` starts a search only if the known counterexample is at most this many
 /// steps longer than the depth that the search of the full model has reached.
-const SHORTEST_LEVELS: usize = 3;
+const SHORTEST_LEVELS: usize = 5;
+/// A short try of the full model gets the budget of the row `first` divided by this number.
+const SHORT_TRY_SHARE: u64 = 8;
 /// In `first_walks`, the placements of the keys share one budget of steps. Each placement gets at
 /// least this many steps, which is about ten random walks.
 const LEAST_STEPS: u64 = 500;
@@ -77,9 +79,9 @@ pub(super) fn shortest(input: &RowInput<'_>) -> Option<Plan> {
 /// Without this row, a small scenario would get its verdict from an abstraction, although all its
 /// runs can be searched in a moment.
 ///
-/// The search leaves half of the user's limit on states to the other searches, unless the model
-/// seems to fit. That is assumed if at most a third of the known states still wait in the queue,
-/// which is typical once half of a model is searched.
+/// While an abstraction may still decide the goal, the budget is smaller, unless the full model
+/// seems to fit into the normal budget. It seems to fit if an earlier attempt left at most a third
+/// of its known states in the queue. That is typical once half of a model is searched.
 pub(super) fn first(input: &RowInput<'_>) -> Option<Plan> {
     if input.phase == Phase::Opening && !input.is_first_placement() {
         return None;
@@ -88,9 +90,18 @@ pub(super) fn first(input: &RowInput<'_>) -> Option<Plan> {
     let earlier_attempt = tasks.find_map(|task| task.attempts(Search::Full, input.goal).last());
     let seems_to_fit = earlier_attempt
         .is_some_and(|attempt| attempt.counts.progress.queue <= attempt.states() / 3);
-    let may_use_whole_limit = seems_to_fit || matches!(input.mode, Mode::Saved | Mode::Unreduced);
-    let most_states = if may_use_whole_limit { UNLIMITED } else { input.half_the_limit() };
-    input.plan(Search::Full, input.query.first_states.min(most_states))
+    let has_cheaper_search = input.phase == Phase::Opening || input.pending_form().is_some();
+    let is_short = input.mode == Mode::Usual && has_cheaper_search && !seems_to_fit;
+    let budget = input.query.first_states / if is_short { SHORT_TRY_SHARE } else { 1 };
+    if matches!(input.mode, Mode::Saved | Mode::Unreduced) {
+        return input.plan(Search::Full, budget);
+    }
+    // Stay below the user's limit, so that the try ends at its own budget and the check goes on.
+    let limit = input.query.deadline.limits.states;
+    input.plan(
+        Search::Full,
+        budget.min(limit.map_or(UNLIMITED, |most| most.saturating_sub(1).max(1))),
+    )
 }
 
 /// Searches the runs in which no message is late, in each placement of the keys.
@@ -240,11 +251,11 @@ pub(super) fn abstraction(input: &RowInput<'_>) -> Option<Plan> {
     input.plan(Search::Abstraction, input.budget)
 }
 
-/// Tries the full model of the actors with a small budget of states, if the search with repeating
-/// background messages would come next.
+/// Searches the full model of the actors with a small budget of states. This row applies only if
+/// the search with repeating background messages (the row `repeating`) would come next.
 ///
-/// Without this row, a short counterexample would wait for that search, and a small scenario would
-/// not get its exact number of states.
+/// That search cannot give a counterexample. So without this row, even a short counterexample would
+/// be found only after it, and a small scenario would not report its exact number of states.
 pub(super) fn first_on_actors(input: &RowInput<'_>) -> Option<Plan> {
     if !input.task.goals.iter().any(|goal| input.may_repeat(*goal)) {
         return None;
@@ -252,8 +263,8 @@ pub(super) fn first_on_actors(input: &RowInput<'_>) -> Option<Plan> {
     input.plan(Search::Full, FIRST_ACTOR_STATES.min(input.half_the_limit() / GROWTH))
 }
 
-/// Searches the actors with background messages that repeat. Anti-entropy makes nearly all states
-/// of the full model, and this search has a tenth of them or fewer.
+/// Searches the actors with background messages that repeat. Anti-entropy causes nearly all states
+/// of the full model, and this search needs at most a tenth as many states.
 ///
 /// Without this row, a variant, a property written in Rust or a check on the actors would rarely
 /// get a verdict once a fault is allowed, because no abstraction applies to them.
@@ -261,7 +272,8 @@ pub(super) fn repeating(input: &RowInput<'_>) -> Option<Plan> {
     if !input.may_repeat(input.goal) || !input.task.has_reached_all() {
         return None;
     }
-    // With another engine, only the unlimited search of the full model follows.
+    // With another engine, this search is not retried with a larger budget: only the unlimited
+    // search of the full model follows. So its single attempt gets `QUICK_BUDGET`.
     let is_only_try = input.mode == Mode::OtherEngine;
     let budget = if is_only_try { QUICK_BUDGET } else { input.budget.saturating_mul(GROWTH) };
     input.plan(Search::Repeating, budget)

@@ -142,7 +142,8 @@ impl Searcher<'_> {
         let sets = actors.repeating.clone().expect("the actors have just been built with them");
         let (properties, limits) = (self.user_properties(), self.limits());
         let order = self.query.actors.and_then(Engine::order);
-        // A property that reads the messages would miss those in the set.
+        // Give up if the set of background messages overflows, or if a property reads the messages
+        // in flight. Such a property would not see the messages that were moved into the set.
         let gives_up =
             || sets.has_overflowed() || properties.iter().any(UserProperty::reads_messages);
         let (found, has_run): (_, Vec<bool>) = if properties.is_empty() {
@@ -157,7 +158,8 @@ impl Searcher<'_> {
             (found, runs.iter().map(Option::is_some).collect())
         };
         self.count(&found);
-        // The steps may be impossible, so neither their mechanisms nor their violations count.
+        // This search also takes steps that are impossible in the scenario. So discard its coverage
+        // flags, which record the mechanisms and violations that it has seen.
         self.record.counts.marks = Marks::default();
         if gives_up() || found.stopped == Some(Stopped::BrokenPremise) {
             self.record.end = End::Refused;

@@ -41,8 +41,8 @@ pub(crate) struct Caches {
     /// The abstractions whose search has used up its budget of states. The next attempt, with a
     /// larger budget, reuses their cached steps.
     pub(crate) abstractions: Vec<((GoalGroup, Search), Abstraction)>,
-    /// The results about gossip that the coarse abstraction (it follows one request at a time) has
-    /// computed. All placements of a layout change share them, so they are never dropped.
+    /// The cached effects of gossip on nodes, which the coarse abstraction has computed for a
+    /// layout change. They are valid in every placement of the keys, so they are never dropped.
     pub(crate) gossip: KnownGossip,
 }
 

@@ -44,7 +44,8 @@ pub(crate) struct FollowUp<'a> {
 }
 
 impl FollowUp<'_> {
-    /// Adds the remarks on the verdicts without a run to `report`.
+    /// Adds remarks to the "holds" and "never" verdicts of `report`: whether a verdict is vacuous,
+    /// and whether an outcome that never happens does happen with further siblings.
     pub(crate) fn add_remarks(&mut self, report: &mut Report) {
         // Each line of `[outcomes]` has its own space. It needs follow-ups if it never happens.
         let mut spaces = vec![Arc::clone(&report.space)];
@@ -52,7 +53,7 @@ impl FollowUp<'_> {
         spaces.extend(never.map(|line| Arc::clone(&line.space)));
         for space in &spaces {
             self.witnesses(report, space);
-            // That search checks a changed scenario from its start. It does not apply if the check
+            // `larger_answers` checks a changed scenario from its start. Skip it if the check
             // continues a saved run, or if the caller does not report what a "holds" leaves out.
             if !space.has_past && !self.query.is_brief {
                 self.larger_answers(report, space);

@@ -1,9 +1,9 @@
-//! Replaces a run by one with fewer kinds of fault, so that its cause blames only faults that it
-//! needs.
+//! Replaces a counterexample or example by one with fewer kinds of fault, so that its explanation
+//! blames only the faults that are needed.
 //!
-//! Shortening alone cannot do this. A duplicate is also a delivery, and a lost answer is also a
-//! call, so a run without that step lacks more than the fault. A shortest run may also use a fault
-//! only to save steps.
+//! Removing steps from the run cannot do this, because a faulty step often does necessary work too.
+//! A duplicate also delivers the message, and a step that loses an answer also makes the client's
+//! call. A shortest run may also use a fault only because that saves steps.
 
 use super::follow_ups::{FollowUp, flagged, original_of, scenario_asking_only, spaces};
 use super::shorten::states_of;
@@ -15,12 +15,12 @@ use crate::trace::Trace;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The most states of each search without one kind of fault.
+/// The budget of states for each search that omits one kind of fault.
 const STATES: u64 = 40_000;
 
 impl FollowUp<'_> {
-    /// Searches briefly without each kind of fault that a run of `report` uses, and prefers the run
-    /// of such a search, even if it is longer.
+    /// For each kind of fault that a run in `report` uses, searches briefly without that kind. If
+    /// that search finds a run, the new run replaces the old one, even if it is longer.
     pub(crate) fn drop_needless_faults(&mut self, report: &mut Report) {
         for space in &spaces(report) {
             let mut tried = BTreeSet::new();
@@ -55,7 +55,8 @@ impl FollowUp<'_> {
             let Some(run) = finding.trace.as_ref().and_then(|run| self.in_own_scenario(run)) else {
                 continue;
             };
-            // A search with missed heartbeats can add suspicions to `faults`.
+            // Check the faults again, because a search with missed heartbeats can find a run with
+            // more suspicions than `faults` allows.
             if run.before(run.steps.len()).spent.is_within(faults)
                 && let Some(original) = original_of(finding, report, space)
             {
@@ -65,7 +66,8 @@ impl FollowUp<'_> {
         Some(())
     }
 
-    /// Replays `run` with the faults and the questions of the user's scenario.
+    /// Replays `run` with the fault budgets, properties and outcomes of the user's scenario.
+    /// Returns `None` if the run is impossible there, or no longer violates its property.
     fn in_own_scenario(&self, run: &Trace) -> Option<Trace> {
         let mut scenario = run.model.scenario().clone().asking_as(self.query.scenario);
         scenario.faults.budgets = self.query.scenario.faults.budgets;
@@ -87,8 +89,8 @@ fn faults_of(finding: &Finding) -> Option<FaultCounts> {
     Some(run.before(run.steps.len()).spent)
 }
 
-/// Returns the faults of the run of `finding`, once without each of their kinds. The faults of the
-/// scenario's `setup` stay.
+/// Returns one set of fault counts for each kind of fault in the run of `finding`. Each set has the
+/// run's faults without that kind. Faults that the scenario's `setup` uses are never removed.
 fn with_fewer_faults(finding: &Finding) -> Vec<FaultCounts> {
     let Some(spent) = faults_of(finding) else { return Vec::new() };
     let in_setup = finding.space.model().initial().spent;

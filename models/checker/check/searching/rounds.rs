@@ -183,7 +183,13 @@ impl Query<'_> {
         let began = Instant::now();
         let mut record = Record::new(self.records().count(), plan, goals);
         let other_counts = self.counts_beside(task, plan.search);
-        let deadline = Deadline::start(self.limits(task, plan, other_counts.unique));
+        let mut used_states = other_counts.unique - self.states_of_first_tries(task, plan.search);
+        // A first try must end at its own budget, because the limit would end the whole check.
+        let most_states = self.deadline.limits.states.unwrap_or(UNLIMITED);
+        if plan.row == "first" && plan.budget.max(used_states) < most_states {
+            used_states = 0;
+        }
+        let deadline = Deadline::start(self.limits(task, plan, used_states));
         let uses_other_engine = plan.search == Search::Full
             && self.actors.is_none()
             && self.storage_of(task) == Storage::OtherEngine;
@@ -250,6 +256,23 @@ impl Query<'_> {
             }
         }
         sum
+    }
+
+    /// Returns the number of states in the first tries of the full model that ran out of budget, as
+    /// far as `counts_beside` includes them. These states do not count towards the user's limit.
+    /// Otherwise a higher limit could give a worse answer: a longer first try could use up the
+    /// states that the deciding search needs.
+    fn states_of_first_tries(&self, task: &Task, search: Search) -> u64 {
+        let mut states = 0;
+        for other in self.tasks_in(task.group) {
+            let is_retried = std::ptr::eq(other, task) && search == Search::Full;
+            for record in other.counted() {
+                if record.plan.row == "first" && record.end == End::Budget && !is_retried {
+                    states += record.counts.progress.unique;
+                }
+            }
+        }
+        states
     }
 
     /// Whether `plan` comes before a search of the full model that saves its progress to files. The

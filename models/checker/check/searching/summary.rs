@@ -112,8 +112,8 @@ impl Query<'_> {
         })
     }
 
-    /// Returns the number and the states of the search that has covered all runs for `goal`, in
-    /// each placement that has such a search.
+    /// For each placement in which a search has covered all runs for `goal`, returns the index of
+    /// that search and the number of states that it visited.
     fn deciding_searches(&self, goal: Goal) -> Vec<(usize, u64)> {
         let records = self.tasks_for(goal).filter_map(|task| self.covering_record(task, goal));
         records.map(|(record, _)| (record.number, record.states())).collect()
@@ -365,7 +365,7 @@ impl Query<'_> {
     }
 }
 
-/// A summary of one search, for `--verbose` and `--json`. `docs/search.md` explains the fields.
+/// A summary of one search, for `--verbose` and `--json`. `checker/README.md` explains the fields.
 #[derive(Clone, Debug, Default)]
 pub struct Searched {
     /// The name of the kind of search, such as `full` or `walks`.

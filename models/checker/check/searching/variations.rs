@@ -26,7 +26,8 @@ const PLACEMENT_STATES: u64 = 300_000;
 const SKEW_STATES: u64 = 60_000;
 /// The most states of each search for a late put.
 const LATE_PUT_STATES: u64 = 60_000;
-/// A built-in scenario is checked with a delete if its own check has at most this many states.
+/// A built-in scenario is checked a second time, with a delete in place of its last put, only if
+/// its first check has visited at most this many states.
 const SMALL_STATES: u64 = 3_000;
 
 impl FollowUp<'_> {
@@ -39,8 +40,9 @@ impl FollowUp<'_> {
         }
     }
 
-    /// Checks the properties that hold again, with the last put replaced by a delete. Without
-    /// reaping and expiry, a delete is the put of a tombstone and must get the same verdicts.
+    /// Replaces the scenario's last put by a delete, and checks again each property that holds.
+    /// Without reaping and expiry, a delete is the put of a tombstone and must get the same
+    /// verdicts.
     pub(crate) fn delete_in_place_of_put(&mut self, report: &mut Report) -> Option<()> {
         let space = &Arc::clone(&report.space);
         let mut scenario = asking_what_holds(report, space)?;
@@ -68,6 +70,7 @@ impl FollowUp<'_> {
         let changed = self.check_changed(report, space, ("other-owners", budget), &scenario)?;
         self.adopt_runs(Variation::OtherOwners, &changed, report, space);
         // A check omits the placements in which the scenario's `[past]` or `setup` is impossible.
+        // So the variation counts as covered only if no placement can be omitted for that reason.
         if begins_alike_anywhere(&scenario) {
             note_covered(Variation::OtherOwners, &changed, report, space);
         }
@@ -88,12 +91,14 @@ impl FollowUp<'_> {
         Some(())
     }
 
-    /// Lets each put arrive late that the scenario's own faults can end as "maybe applied".
+    /// Searches for runs in which a put arrives after its client has given up. A put is tried only
+    /// if the scenario's own faults can leave it in doubt ("maybe applied").
     fn late_puts(&mut self, report: &mut Report, space: &Arc<SearchSpace>) -> Option<()> {
         let mut scenario = asking_what_holds(report, space)?;
         let puts = puts_that_may_be_late(space.scenario());
-        // With dotted versions, a late put is one more concurrent write, which each property
-        // allows. The ideal store, from which a lemma follows, has late puts too.
+        // With dotted versions, a late put is just one more concurrent write, which every property
+        // allows. An outcome that a lemma rules out is safe too: that argument uses the ideal
+        // store, which already has late puts.
         let is_harmless = scenario.cluster.versioning == Versioning::Dotted
             && holding(report, space).all(|one| one.line().is_none() || one.lemma.is_some());
         if puts.is_empty() || scenario.faults.excludes_late_puts || is_harmless {
@@ -147,7 +152,8 @@ impl FollowUp<'_> {
         Some(changed)
     }
 
-    /// Makes each run of `changed`, the report on a variation, the verdict of its goal in `report`.
+    /// Replaces each verdict in `report` for whose goal `changed` has found a run. `changed` is the
+    /// report on the scenario with `variation`.
     fn adopt_runs(
         &self,
         variation: Variation,
@@ -158,7 +164,8 @@ impl FollowUp<'_> {
         for finding in &changed.findings {
             let Some(run) = &finding.trace else { continue };
             let Some(original) = original_of(finding, report, space) else { continue };
-            // The trace names the varied scenario, so that it replays, and the user's questions.
+            // The trace keeps the varied scenario, because it replays only there. But it gets back
+            // the properties and outcomes that the user asked for.
             let scenario = run.model.scenario().clone().asking_as(self.query.scenario);
             let model = model_like(&run.model, &scenario).expect("only the questions differ");
             let has_history = run.property == Some(Property::Linearizable);
@@ -182,10 +189,12 @@ fn asking_what_holds(report: &Report, space: &Arc<SearchSpace>) -> Option<Scenar
     (!properties.is_empty()).then(|| scenario_asking_only(space, &properties))
 }
 
-/// Returns `scenario` with `put` as a late put. In `run`, some faults leave that put in doubt. The
-/// result spends these faults on the lateness, so it has no more faults than `scenario`.
+/// Returns a copy of `scenario` in which `put` may arrive late. `run` shows the faults that leave
+/// this put in doubt. The copy subtracts these faults from its budgets and allows one lost answer
+/// instead, so that the late put does not come on top of all the scenario's faults.
 ///
-/// Returns `None` if faults last, because the result would let them end with the put.
+/// Returns `None` if the scenario's faults must last until the clients have finished, because in
+/// the copy the subtracted faults would end with the put.
 fn with_late_put(scenario: &Scenario, put: (usize, usize), run: &Trace) -> Option<Scenario> {
     if scenario.faults.lasting {
         return None;

@@ -46,7 +46,7 @@ impl Abstraction {
             let events = met.events.get(number).into_iter().flatten();
             let events = events.filter(|event| !is_gossip_event(event));
             let alone = Vec::from_iter(events.map(|event| (event, self.followed(&start, event))));
-            let (mut errors, mut fullest) = (Vec::new(), (0, start.host.clone()));
+            let (mut errors, mut fullest) = (Vec::new(), ((0, 0), Vec::new()));
             for path in paths {
                 let gossip = Vec::from_iter(path.iter().map(|action| self.gossip_event(*action)));
                 let heard = gossip.iter().fold(start.clone(), |at, next| self.followed(&at, next));
@@ -56,12 +56,13 @@ impl Abstraction {
                     errors.extend(self.is_reached(&start.host, postponed, &gossip, &real).err());
                 }
                 // The order of `paths` depends on the timing of threads, so compare by content.
-                if (path.len(), fingerprint(&heard.host)) > (fullest.0, fingerprint(&fullest.1)) {
-                    fullest = (path.len(), heard.host);
+                let rank = (path.len(), fingerprint(&heard.host));
+                if rank > fullest.0 {
+                    fullest = (rank, gossip);
                 }
             }
             let events = Vec::from_iter(alone.iter().map(|(event, _)| Event::clone(event)));
-            errors.extend(self.busy_steps_alike(&Hashed::new(fullest.1), pool, &events).err());
+            errors.extend(self.busy_steps_alike((&start.host, &fullest.1), pool, &events).err());
             errors.into_iter().min().map_or(Ok(()), Err)
         });
         checked.map(drop)

@@ -1,5 +1,5 @@
 //! Checks the assumptions (premises) that the proved models of layout changes make about a single
-//! node. `docs/proofs.md` lists the numbered ones, such as P1 and P5.
+//! node. `models/proofs/README.md` lists the numbered ones, such as P1 and P5.
 //!
 //! The refinement check reads the view, the key's owners and each request's quorum from the node's
 //! own memory. Without the checks in this file, a node could change one of them wrongly, and the
@@ -69,8 +69,9 @@ impl Step<'_> {
         broken.into_iter().find_map(|(applies, reason)| applies.then_some(reason))
     }
 
-    /// Whether this node coordinates a strict put of `key` although it is no owner in the layout that
-    /// gets read. A voter that loses its disk during that put may then refill without it.
+    /// Whether this node coordinates a strict put of `key` although it does not own the key in the
+    /// layout that serves reads. That is unsafe: a replica that acknowledges the put and loses its
+    /// disk while the put is open may then refill without that put.
     ///
     /// Two cases are allowed. A put may stay open from the previous stage, until the node reports
     /// that it has finished the last stage. And while data moves, a peer that knows of the last
@@ -162,7 +163,7 @@ impl Step<'_> {
     }
 
     /// Whether the node learns in this step that the new owners may not have fetched its copies.
-    /// Premise P5 of `docs/proofs.md` then requires the node to set its `Unfetched` flag.
+    /// Premise P5 of `models/proofs/README.md` then requires the node to set its `Unfetched` flag.
     ///
     /// A node also learns this when it has skipped a stage of the change. This function omits that
     /// case, because the guard of the model's action `adopt` checks it.

@@ -30,15 +30,30 @@ impl Base {
                 || rings.any(|ring| ring.replication(self.config.settings()).w > 1))
     }
 
-    /// Whether this node owns `key` in only one layout, and must forward a put of it to an owner in
-    /// the layout that gets read.
+    /// Whether this node must forward a put of `key` although it owns the key. That is so if it is
+    /// not an owner in the layout that serves reads. The exception is a put that prefers
+    /// availability, when no owner in that layout is usable.
     pub(crate) fn leaves_put_to_others(&self, key: &Key, quorum: Quorum) -> bool {
+        self.has_safer_coordinator(key, quorum, |owner| !self.suspects.contains(&owner))
+    }
+
+    /// Whether the change may end only after this node has answered an open put of `key`. The answer
+    /// ignores suspicions, because the checker's abstraction assumes that no stage depends on them.
+    pub(crate) fn must_finish_put(&self, key: &Key, quorum: Quorum) -> bool {
+        self.rings.view.phase == Phase::Reading && self.has_safer_coordinator(key, quorum, |_| true)
+    }
+
+    fn has_safer_coordinator(
+        &self,
+        key: &Key,
+        quorum: Quorum,
+        is_up: impl Fn(NodeId) -> bool,
+    ) -> bool {
         if !self.restricts_coordinators(quorum) || !self.owns(key) {
             return false;
         }
         let list = self.rings.read().preference_list(key);
-        let is_usable =
-            |owner: &NodeId| !self.suspects.contains(owner) && self.may_forward_to(*owner, quorum);
+        let is_usable = |owner: &NodeId| is_up(*owner) && self.may_forward_to(*owner, quorum);
         !list.contains_primary(self.id)
             && (!prefers_availability(quorum) || list.primaries().iter().any(is_usable))
     }
@@ -50,8 +65,8 @@ impl Base {
     }
 }
 
-/// Whether a put with `quorum` takes any coordinator if no safe one is in reach. Such a put does not
-/// guarantee that a later get sees it anyway.
+/// Whether a put with `quorum` may use an unsafe coordinator if no safe one is reachable. Sloppy
+/// puts and puts with a local level may, because they never guarantee that a later get sees them.
 pub(crate) fn prefers_availability(quorum: Quorum) -> bool {
     quorum.is_sloppy() || quorum.level().is_some_and(Level::is_local)
 }

@@ -1,8 +1,9 @@
 //! The flags that a node keeps on its disk. `recovery.rs` describes how they restrict the node.
 //!
-//! On disk, each flag uses the record of a rollback counter (*mark*) that is otherwise unused: a
-//! counter of the node for itself, or for an id near `u64::MAX`, which a node's configuration
-//! file must not use. A new kind of record is a new variant of [`RecordKey`] instead.
+//! On disk, each flag borrows the record of a rollback counter (*mark*) that no real counter needs.
+//! That is the node's counter for itself, or the counter for one of the two highest node ids, which
+//! a configuration file must not use. Do not store new kinds of data in this way: add a variant to
+//! [`RecordKey`] instead.
 
 use super::Base;
 use crate::ids::NodeId;

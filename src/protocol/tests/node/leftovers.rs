@@ -22,7 +22,8 @@ fn pass_stages(scene: &mut Scene) {
     stages(scene).iter().for_each(|stage| drop(scene.town.tell(0, 1, stage)));
 }
 
-/// n0 begins the put while data moves, because in the next stage it would forward the put.
+/// Takes n0 through the stages of a layout change, and leaves a put open on it. The put begins
+/// while data moves, because in the next stage n0 would forward the put instead of coordinating it.
 fn pass_stages_with_an_open_put(scene: &mut Scene) {
     let [proposed, moving, reading] = stages(scene);
     scene.town.tell(0, 1, &proposed);

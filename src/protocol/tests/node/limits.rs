@@ -93,7 +93,8 @@ fn contexts() {
     let too_many = over(MAX_CONTEXT_ACTORS);
     assert_eq!(answers(&alone().ask(too_many.clone())), std::slice::from_ref(&foreign));
 
-    // Another owner may have seen these writes, so n0 refuses only after both others have.
+    // Another owner may have seen these writes. So n0 forwards the put, and refuses it only after
+    // both other owners have refused it.
     let mut asked = n0.clone();
     assert_eq!(receivers(&asked.ask(too_many.clone())), [1]);
     let forward = Message::AnyLayout(AnyLayout::Forward(too_many));

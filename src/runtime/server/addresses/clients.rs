@@ -34,8 +34,9 @@ impl AddressBook {
         moved
     }
 
-    /// Returns a member's address if only the next layout is foreign: where this node has heard the
-    /// member, or else where it calls the member.
+    /// Returns the address that clients get for a member if the present layout belongs to this
+    /// cluster, but the next layout may not (`are_ours`). That is the address from which the
+    /// member's messages come, or else an address to which this node sends them.
     fn without_next_layout(&self, entry: &Entry) -> SocketAddr {
         entry.heard.unwrap_or_else(|| self.if_free(entry.called.first().copied()))
     }

@@ -1,27 +1,28 @@
-//! The address book. It decides to which addresses this node sends a peer's messages (*calls* the
-//! peer), and from which addresses it accepts them.
+//! The address book. It decides to which addresses this node sends a peer's messages, and from
+//! which addresses it accepts them.
 //!
-//! A cluster that was restored from backups on other machines (a *copy*) has the layout of the
-//! original cluster, which may still run. So a node sends to the addresses of a layout only if that
-//! layout is *near*: it lists this node at its real address, or some member at the address that
-//! this member's messages come from. A node whose present layout is not near is *away*. When the
-//! copy commits a change, `node/restate.rs` replaces the original's addresses, so that no near
-//! layout contains them.
+//! The main danger is a *copy*: a cluster that was restored from backups on other machines. Its
+//! layout still has the addresses of the original cluster, which may still run. So a node sends to
+//! the addresses of a layout only if that layout is *near*. A layout is near if it lists this node
+//! at its real address, or lists some member at the address that this member's messages come from.
+//! A node whose present layout is not near is *away*. When the copy commits a layout change,
+//! `node/restate.rs` replaces the original's addresses, so that no near layout contains them.
 //!
 //! In a cluster without secrets, the source address is the only check of a sender. A non-member may
-//! send from any address, and the answer goes there. The core sends it the present layout, takes
-//! its hints, and ignores the rest.
+//! send from any address, and the answer goes to that address. The core sends a non-member the
+//! present layout, accepts its hints, and ignores its other messages.
 //!
 //! # Believing and calling
 //!
 //! A node *believes* an address if it accepts a member's messages from there. It *calls* an address
-//! if it sends to it unasked.
+//! if it sends there on its own initiative, and not only to answer. It *hears* a member at the
+//! source address of that member's messages. *The file* is this node's configuration file.
 //!
 //! | a member's address | believed | called |
 //! |---|---|---|
 //! | Where this node last heard the member | Yes | Yes |
 //! | In the present layout | Yes | Not while this node is away |
-//! | In the next layout | Yes | Not while this node is away in both layouts |
+//! | In the next layout | Yes | Only if that layout belongs to this cluster (see `are_ours`) |
 //! | In a layout and also in this node's file | Yes | Yes |
 //! | In the file only, as a host name or under `[hosts]` | Yes, under `[hosts]` even before a layout has that member | Until the member is heard elsewhere |
 //! | In the file only, as an IP address under `[[nodes]]` | Until the member is heard elsewhere; again after this node restarts or a layout moves the member | Only for gossip, while the member does not answer |
@@ -30,14 +31,14 @@
 //!
 //! - **Clients.** A node that is away gives its clients only the addresses at which it has heard
 //!   the members, in place of those in the layout.
-//! - **Addresses that change hands.** An address in a layout is void if host names put the member
-//!   elsewhere, and another member there.
+//! - **Addresses that change hands.** The node does not call a member's address from a layout if
+//!   that member's host name now resolves elsewhere, and another member's name resolves to it.
 //! - **A missed move.** If a sender at an unknown address has a later layout, the node asks for
-//!   that layout. The node takes it if it lists the sender there. It refuses a layout that moves a
-//!   member away from where that member still answers.
+//!   that layout. The node accepts the layout if it lists the sender at that address. The node
+//!   refuses a layout that moves a member away from an address at which that member still answers.
 //! - **Former members.** A former member with hints calls the addresses of the layout even while it
-//!   is away. The exception is a file that has members, and gives each another address. The node
-//!   then logs a warning, and keeps its hints until you correct that file and restart it.
+//!   is away, unless its file has addresses of members and none of them matches a layout. The node
+//!   then logs a warning, and keeps its hints until you correct the file and restart the node.
 
 mod calls;
 mod clients;

@@ -120,8 +120,9 @@ impl Server {
         self.founders.has_heard_founder = false;
     }
 
-    /// Whether this node's disk comes from a cluster that has served. A disk that was empty at an
-    /// earlier start has records too, but no object.
+    /// Whether this node's disk comes from a cluster that has served requests: the node started on
+    /// a backup, or it stores an object. Other records prove nothing, because a node that starts on
+    /// an empty disk writes some too.
     fn has_data(&self) -> bool {
         let first = self.node.store().skim(Included(&RecordKey::Object(Key(Vec::new()))));
         self.is_restored || matches!(first, Some((RecordKey::Object(_), _)))

@@ -106,7 +106,9 @@ impl Server {
         let answered = message.request().filter(|_| message.is_answer());
         let is_of_variant = message.custom().is_some();
         self.step_or_delay(address, Input::Peer { from, view, message, ambient });
-        // An answer to the shipped protocol must not end the repetition of a variant's message.
+        // Stop retransmitting to `from` if the request no longer needs its answer. But if a variant
+        // holds the request open, only an answer of the variant counts. An answer of the shipped
+        // protocol does not show that the variant's message has arrived.
         if let Some(id) = answered
             && (is_of_variant || !self.node.holds(id))
             && !self.node.needs_answer(id, from)
@@ -158,7 +160,9 @@ impl Server {
                 self.send_to(address, &Frame::Obeyed { nonce, result });
             }
             Frame::SeenWhole { nonce } => {
-                // A refill, or a member that is declared down, is a loss that the sender has not seen.
+                // The sender has found the cluster whole, so clear `has_lost_disk`. But keep the
+                // flag while this node refills or a member is declared down. Either may mean a
+                // newer loss, which happened after the sender looked.
                 let has_down = self.node.membership().is_some_and(|known| !known.down().is_empty());
                 self.has_lost_disk &= self.node.is_refilling() || has_down;
                 self.send_to(address, &Frame::Obeyed { nonce, result: Ok(()) });

@@ -38,7 +38,8 @@ pub(super) struct Reception {
 }
 
 impl Reception {
-    /// Records that a message of `sender` has arrived, which then does not ignore this node.
+    /// Records that a message from `sender` has arrived, which shows that `sender` does not ignore
+    /// this node.
     pub(super) fn count_message(&mut self, sender: NodeId) {
         self.has_message = true;
         self.asked.remove(&sender);
@@ -68,8 +69,8 @@ impl Server {
         Vec::from_iter(moved)
     }
 
-    /// Records a pong of `member`. If this process seems to be ignored, it sends gossip to that
-    /// member, whose answer ends the doubt.
+    /// Records a pong from `member`. If this process seems to be ignored, it sends gossip to that
+    /// member. An answer to the gossip would show that the process is not ignored.
     pub(super) fn count_pong(&mut self, member: NodeId) {
         if self.reception.asked.contains(&member) {
             self.reception.running.insert(member);

@@ -71,7 +71,8 @@ impl Server {
             if was_inside && !self.book.is_inside() {
                 tracing::warn!("{} is no longer a member: it refuses requests", self.me.name);
             }
-            // A change that goes on without a member loses that member's hints.
+            // A layout change does not wait for a member that is declared down, so that member's
+            // hints may be lost. Treat this like a lost disk.
             self.has_lost_disk |= !membership.down().is_empty();
             self.gossip.stir(self.now.at);
             self.follow_hosts();

@@ -156,9 +156,9 @@ pub struct Server<S: ?Sized = dyn Store> {
     /// Whether this process has started on a backup or on a repaired store. Such a node may assume
     /// its layout even if it has no keys (`founders.rs`).
     pub is_restored: bool,
-    /// Whether this node has lost a disk, or has seen a member declared down, since the cluster was
-    /// last seen whole. A refill does not bring back that disk's hints, so some writes may be on fewer than W nodes. The driver keeps
-    /// this flag across restarts.
+    /// Whether this node has lost a disk, or has seen a member declared down, since `dynamo status`
+    /// last found the cluster whole. A refill does not bring back the hints of a lost disk, so some
+    /// writes may be on fewer than W nodes. The driver keeps this flag across restarts.
     pub has_lost_disk: bool,
     /// The random id of the node's store, reported as `STORE_ID` in status answers.
     pub store_id: Option<u64>,

@@ -37,7 +37,8 @@ impl Server {
         if self.node.is_unconfirmed() || self.node.is_verifying() || !self.node.is_member() {
             return None;
         }
-        // The copies of an ignored process are not those of a member, so they count for no quorum.
+        // If the members drop all messages of this process (`ignored.rs`), its data never reaches
+        // the cluster. So not even its own copy counts towards a quorum.
         if self.is_ignored() {
             let replication = self.node.ring().replication(self.config.settings());
             let is_get = request.operation == Operation::Get;

@@ -28,7 +28,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A journal stores [`Input::Stop`] as this input, which no real clock produces.
+/// The input that stands for [`Input::Stop`] in a journal. It cannot be confused with a real
+/// `Input::Clock`, because no real clock reaches this value.
 pub(super) const STORED_STOP: Input = Input::Clock { latest: ClientId(u64::MAX) };
 
 /// The first bytes of a journal file. They include the format's version number.

@@ -56,9 +56,11 @@ struct ContextFile {
 }
 
 impl Contexts {
-    /// Chooses the file for the context of `key`: the `named` one, or else that of this terminal if
-    /// `is_kept`. `nodes` are the addresses as the user wrote them. A host name may resolve to
-    /// different addresses for the get and the put, and the put would then not find the context.
+    /// Chooses the file for the context of `key`. That is the `named` file if there is one.
+    /// Otherwise, if `is_kept` is true, it is this terminal's file for the key.
+    ///
+    /// `nodes` must be the addresses as the user wrote them, not resolved ones. A host name may
+    /// resolve differently for the get and the put, and the put would then not find the context.
     pub(crate) fn of_hosts(
         named: Option<&Path>,
         is_kept: bool,

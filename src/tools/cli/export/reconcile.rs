@@ -96,7 +96,8 @@ fn without_tombstone(values: &Values) -> Values {
     values.iter().filter(|value| value.is_some()).cloned().collect()
 }
 
-/// Gives each of `values` the client 0 as its writer, and a random sequence number.
+/// Gives each of `values` a request id with the client id 0 and a random sequence number, because
+/// the request that wrote the value is unknown.
 fn anonymous(values: &Values) -> Vec<Written> {
     let by = || RequestId { client: ClientId(0), sequence: rand::random() };
     values.iter().map(|value| Written { by: by(), value: value.clone() }).collect()

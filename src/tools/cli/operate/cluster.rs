@@ -104,7 +104,8 @@ impl ClusterArgs {
                 name += &format!("-{}={}", entry.0, entry.1).replace('"', "");
             }
         }
-        // A journal must cover its cluster from the start, and a cluster remembers its journal.
+        // A journal must record its cluster from the first start, and the cluster remembers its
+        // journal. So each `--journal` path gets a cluster folder of its own.
         if let Some(journal) = &plan.journal {
             name += &format!(
                 "-journal={:08x}",

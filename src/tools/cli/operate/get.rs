@@ -64,7 +64,9 @@ pub(crate) fn run(args: GetArgs) -> Result<ExitCode> {
     let key = Key::from(args.key.as_str());
     let contexts = args.connect.contexts(&args.key);
     contexts.forget();
-    // The terminal does not show the values of `--into`, and the workers of a script share it.
+    // With `--into`, save the context only if `--context` names a file. The terminal does not show
+    // the values, so a later put there must not replace them. Also, the parallel jobs of a script
+    // share one terminal, and would use each other's contexts.
     let contexts = if args.into.is_some() { contexts.only_named() } else { contexts };
     let nodes = args.connect.find()?;
     let mut client = args.connect.client(&nodes)?;

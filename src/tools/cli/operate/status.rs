@@ -243,8 +243,9 @@ fn connect(args: &StatusArgs, survey: &Survey) -> Option<Bulk> {
     Bulk::connect_to(Some(cluster.id), &nodes, args.sealing.secrets.as_ref(), args.timeout).ok()
 }
 
-/// Tells each member that remembers a lost disk that the cluster is whole again. Exports then no
-/// longer count that member as missing. A failure only leaves the exports more careful.
+/// Tells each member that reports a lost disk that the cluster is whole (fully healthy) again.
+/// Exports then no longer count that member as missing. Errors are ignored: the member then keeps
+/// reporting the lost disk, which is safe.
 fn report_whole(args: &StatusArgs, survey: &Survey) {
     let answers = survey.nodes.iter().filter_map(|(_, status)| status.as_ref());
     let lost = answers.filter(|status| status.has_lost_disk());

@@ -73,7 +73,9 @@ fn choices() -> anyhow::Result<String> {
             }
         }
     }
-    Ok(text + "\nTo see a bug: dynamo museum D1 --trace. docs/policy.md has the safe rules.\n")
+    Ok(
+        text + "\nTo see a bug: dynamo museum D1 --trace. models/museum/README.md has the safe rules.\n"
+    )
 }
 
 pub(crate) fn run(args: MuseumArgs) -> anyhow::Result<ExitCode> {

@@ -300,8 +300,9 @@ impl TraceArgs {
     }
 }
 
-/// Ends a verb that has opened a trace file. If today's core does not follow that trace because
-/// another version wrote it, prints the stored steps and returns exit code 2.
+/// Handles the `result` of a subcommand that has opened a trace file. If another version wrote the
+/// trace and this version cannot replay it, prints the steps stored in the file and returns exit
+/// code 2. Returns any other result unchanged.
 pub(super) fn or_stored_steps(result: anyhow::Result<ExitCode>) -> anyhow::Result<ExitCode> {
     let mismatch = result.as_ref().err().and_then(|error| error.downcast_ref::<Mismatch>());
     let Some(mismatch @ Mismatch::OtherVersion { stored_steps, .. }) = mismatch else {

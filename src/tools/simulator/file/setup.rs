@@ -68,13 +68,13 @@ pub struct Simulation {
     /// Properties whose violation does not fail this simulation, although it would by default.
     #[serde(default)]
     pub may_fail: Vec<Property>,
-    /// The changes of members and quorums during the run; `None` if there are none.
+    /// The changes of members and quorums during the run, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub changes: Option<Changes>,
-    /// A write load that continues after the last fault; `None` if the clients stop at that point.
+    /// A write load that continues after the last fault. Without it, the clients stop then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub steady: Option<Steady>,
-    /// If set, the clients send their requests through the real client library. If `None`, the
+    /// If set, the clients send their requests through the real client library. If not, the
     /// simulator's own simple clients send them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub library: Option<Library>,
@@ -107,7 +107,7 @@ pub struct Network {
     pub stays_lossy: bool,
     /// The probability that a message arrives twice, with independent latencies.
     pub duplicate: f64,
-    /// The bandwidth of a node in each direction, in Mbit/s. `None` means no limit.
+    /// The bandwidth of a node in each direction, in Mbit/s. Without it, there is no limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mbit: Option<f64>,
     /// The one-way latency between a client and a node, for requests and for answers.
@@ -164,8 +164,8 @@ pub struct Machines {
 pub struct Load {
     /// Number of clients. Each has one request at a time.
     pub clients: u32,
-    /// The zones in which the clients live, in turn. A partition that cuts off all nodes of a zone
-    /// takes its clients along. Clients without a zone reach every running node.
+    /// The zones of the clients, assigned round-robin. A partition that cuts off all nodes of a
+    /// zone also cuts off that zone's clients. Clients without a zone reach every running node.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub zones: Vec<String>,
     /// The total number of requests per second (open loop). Any free client sends the next request.

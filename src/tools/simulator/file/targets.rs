@@ -49,7 +49,8 @@ impl Simulation {
         zones.filter(|(_, own)| *own == zone).map(|(node, _)| node).collect()
     }
 
-    /// Fails if `target`, which `place` names, is not in the cluster.
+    /// Fails if `target` is not in the cluster. `place` says, for the error message, which part of
+    /// the setup file names the target.
     pub(crate) fn check_target(&self, place: &str, target: &Target) -> Result<()> {
         match target {
             Target::Node(node) => {
@@ -67,8 +68,8 @@ impl Simulation {
 }
 
 impl Event {
-    /// Returns the key of this event's fault, and its targets. Returns `None` unless the event has
-    /// exactly one fault.
+    /// Returns the TOML key of this event's fault, such as `crash`, and the fault's targets.
+    /// Returns `None` unless the event has exactly one fault.
     pub(crate) fn fault(&self) -> Option<(&'static str, Vec<Target>)> {
         let faults = [
             ("crash", self.crash.clone().map(|target| vec![target])),

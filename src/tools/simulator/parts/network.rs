@@ -161,8 +161,9 @@ impl Network {
         if is_lost { 0 } else { 1 + u8::from(is_duplicated) }
     }
 
-    /// Whether a partition drops the datagrams between two groups of nodes. A group is one node, or
-    /// a client's zone, which is on the far side if all its nodes are. An empty group is never cut off.
+    /// Whether a partition drops the datagrams from the nodes `from` to the nodes `to`. Each list
+    /// is either one node, or all nodes of a client's zone. A list counts as being on the far side
+    /// of a partition only if all its nodes are there. An empty list is never cut off.
     pub(crate) fn is_cut(&self, from: &[u32], to: &[u32]) -> bool {
         let is_far = |cut: &Cut, group: &[u32]| group.iter().all(|node| cut.far[*node as usize]);
         let mut cuts = self.cuts.iter().filter(|_| !from.is_empty() && !to.is_empty());

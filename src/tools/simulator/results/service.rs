@@ -56,8 +56,9 @@ impl Durations {
         self.quantile_among(q, self.count())
     }
 
-    /// Returns the quantile `q` of `count` values, of which these durations are the smallest.
-    /// Returns `None` if the quantile is one of the others.
+    /// Returns the quantile `q` of `count` values. The histogram holds the smallest of these
+    /// values; the rest, such as failed requests, count as larger. Returns `None` if the quantile
+    /// falls among the rest.
     fn quantile_among(&self, q: f64, count: u64) -> Option<f64> {
         let mut left = (q * count as f64).ceil().max(1.0) as u64;
         for (bin, count) in &self.0 {
@@ -71,7 +72,7 @@ impl Durations {
     }
 }
 
-/// How some requests ended.
+/// The outcomes of a group of requests: the latencies of the successes, and the number of failures.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Served {
@@ -161,7 +162,8 @@ impl Phase {
 pub struct Service {
     /// The phases, in the order of time. The list is empty if some runs have not recorded them.
     pub phases: Vec<Phase>,
-    /// The requests of each of [`SLICES`] equal parts of the load's duration. Files omit them.
+    /// The outcomes of the requests over time, with the load's duration cut into [`SLICES`] equal
+    /// slices. This field is not saved in result files.
     #[serde(skip)]
     pub timeline: Vec<Served>,
 }

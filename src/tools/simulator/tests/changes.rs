@@ -163,7 +163,8 @@ fn a_wiped_founder_that_is_cut_off_hands_its_puts_to_the_owners() {
     let wipe = Event { erase: Some(Target::Node(0)), ..Event::at(1_000.0, 100.0) };
     let split = Event { split: Some(vec![Target::Node(0)]), ..Event::at(1_000.0, 29_000.0) };
     simulation.faults = Faults { events: vec![wipe, split], ..Faults::default() };
-    // The founder refuses requests. With `SERVES` it takes puts, as after a wrong `admin up`.
+    // Normally the wiped founder refuses requests. With `SERVES` it accepts puts, as it would after
+    // a mistaken `admin up`. A write is lost only if `DROPS` is also chosen.
     assert!((0..5).any(|seed| loses(&simulation, seed, &[SERVES, DROPS])));
     assert!(!(0..5).any(|seed| loses(&simulation, seed, &[SERVES])));
     assert!(!(0..5).any(|seed| loses(&simulation, seed, &[DROPS])));

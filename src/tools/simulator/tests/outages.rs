@@ -1,4 +1,4 @@
-//! Tests what the simulator says that clients saw, and its zones.
+//! Tests the simulator's zones, and its report of what clients saw during an outage.
 
 use dynamo_simulator::{FaultKind, Outcome, Simulation};
 
@@ -42,7 +42,9 @@ fn a_cut_takes_the_clients_of_its_zone_along() {
     for load in [IN_ZONES, "zones = ['a', 'b', 'c']\n[library]"] {
         let during = outage("strict", load, "split = ['b']").service.phases.remove(1);
         let [a, b, _] = &during.zones[..] else { panic!("three zones") };
-        assert_eq!((a.gets.failed, b.gets.succeeded.count()), (0, 0), "{load}");
+        assert_eq!(a.gets.failed, 0, "{load}");
+        // Each of the zone's three clients may have one request that outlasts the cut.
+        assert!(b.gets.succeeded.count() <= 3 && a.gets.succeeded.count() > 30, "{load}");
         assert!(b.gets.failed + b.puts.failed > 0, "{load}");
     }
 }
@@ -61,4 +63,26 @@ fn an_unknown_zone_is_refused() {
         "nodes = 2\ncluster = { n = 1, r = 1, w = 1, zones = ['a', 'b'] }\nload.zones = ['x']";
     let error = format!("{:#}", Simulation::parse(text).unwrap_err());
     assert!(error.contains(r#"load.zones names zone "x"; use one of {"a", "b"}"#), "{error}");
+}
+
+/// The `slow` event exists only to start a new phase at 8 s. By then, the surviving nodes have
+/// noticed that three nodes are dead.
+#[test]
+fn no_request_waits_for_members_that_are_known_to_be_silent() {
+    let text = "nodes = 5
+        cluster = { n = 3, r = 2, w = 2 }
+        network = { latency = { constant = 1 } }
+        load = { clients = 1, keys = 200, duration-ms = 30000, mix = { get = 1 } }
+        library = {}
+        faults.events = [
+            { at-ms = 1000, for-ms = 29000, crash = 0 },
+            { at-ms = 1000, for-ms = 29000, crash = 1 },
+            { at-ms = 1000, for-ms = 29000, crash = 2 },
+            { at-ms = 8000, for-ms = 20000, slow = [3, 0] },
+        ]";
+    let phases = Simulation::parse(text).unwrap().run(0).unwrap().service.phases;
+    let gets = phases.iter().find(|phase| phase.from_ms == 8000.0).unwrap().total().gets;
+    // The client thinks for 20 ms between requests. A get whose owners are all dead finds nothing,
+    // and counts as failed. If each of those waited for its timeout, 200 gets would fill the phase.
+    assert!(gets.failed > 20 && gets.count() > 500, "{gets:?}");
 }

@@ -1,4 +1,5 @@
-//! Tests simulated nodes that start on disks which look current or new, but are not.
+//! Tests simulated nodes that start on misleading disks: a snapshot or backup that looks up to
+//! date, or an empty folder that looks like a new node's disk.
 
 use crate::{read, safe_runs, sample};
 use dynamo_protocol::policy::Policy;

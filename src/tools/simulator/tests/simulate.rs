@@ -350,9 +350,8 @@ fn a_failing_run_is_shrunk_to_a_smaller_one_that_fails_alike() {
     });
     let loses = |seed: &u64| violations(&setup.run(*seed).unwrap(), Property::NoLostWrite) > 0;
     let seed = (0..150).find(loses).expect("W = 1 loses a write");
-    let shrink = |setup: &Simulation, seed| {
-        Simulation::from(setup.clone()).shrink(seed, Property::NoLostWrite, &|| true).unwrap()
-    };
+    let shrink =
+        |setup: &Simulation, seed| setup.shrink(seed, Property::NoLostWrite, &|| true).unwrap();
     let (smaller, found) = shrink(&setup, seed).unwrap();
     // The shrunk setup stays the same when it is written and read again.
     let text = toml::to_string(&smaller).unwrap();

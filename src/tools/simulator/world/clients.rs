@@ -208,7 +208,9 @@ impl World {
         memory.context = Some((context, returned.clone()));
         let outdated = self.ledger.outdated_since(key, &returned);
         memory.read = returned;
-        // A get can also miss a write that is older than the newest one that it has returned.
+        // Find the time since which the result is stale. Normally that is when a newer write was
+        // acknowledged. But a get can also miss a write that is older than the newest one it
+        // returns. Then use the key's last acknowledgement before the get began.
         let since = outdated.filter(|since| *since <= waiting.called).or(waiting.acknowledged);
         let stale_ms = since.filter(|_| !is_regular).map(|since| waiting.called.ms() - since.ms());
         self.outcome.service.record(&Sample { stale_ms, ..self.sample(client, waiting) });
@@ -274,7 +276,8 @@ impl World {
         }
     }
 
-    /// Counts a request that has found no free client as failed. The zones take turns in having it.
+    /// Counts a request as failed because no client was free to send it. Such requests are assigned
+    /// to the zones round-robin.
     fn drop_request(&mut self) {
         let turn = self.counters.get("no-free-client") as u32;
         self.counters.count("no-free-client");

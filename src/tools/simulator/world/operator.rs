@@ -80,7 +80,8 @@ impl World {
         }
         let contact = pick(&mut self.random.changes, self.hosts.len()) as u32;
         if self.hosts.iter().all(|host| host.is_stopped) {
-            // The procedure that has stopped all nodes goes on with tasks that need no contact.
+            // A procedure has stopped all nodes. Continue it, because its next tasks need no
+            // running node.
             return self.follow_runbook(contact);
         }
         let host = &self.hosts[contact as usize];

@@ -211,7 +211,8 @@ fn first_edn(text: &str) -> Result<Option<(Data, usize)>, String> {
     let Some(Extent { end, suffixes, parts }) = extent(text)? else { return Ok(None) };
     let mut plain = text.as_bytes()[..end].to_vec();
     suffixes.into_iter().for_each(|suffix| plain[suffix] = b' ');
-    // The parser lacks some forms that Clojure prints, so it gets only the fields that are read.
+    // The EDN parser cannot read some forms that Clojure prints. So replace the value of each field
+    // that is not needed by `0` before parsing.
     let fields = || parts.chunks_exact(2).map(|pair| (pair[0].1, pair[0].0..pair[1].0, pair[1].1));
     let is_nemesis = fields().any(|(key, _, value)| (key, value) == (":process", ":nemesis"));
     for (key, value, _) in fields() {
@@ -246,7 +247,8 @@ struct Extent<'t> {
     end: usize,
     /// The offsets of the suffixes of big numbers, such as the `N` of `12N`.
     suffixes: Vec<usize>,
-    /// If the record is a map: the end of each key and each value, with its last token.
+    /// If the record is a map, this lists its keys and values in order. Each entry is the offset at
+    /// which the key or value ends, and its last token.
     parts: Vec<(usize, &'t str)>,
 }
 
@@ -295,8 +297,9 @@ enum Open {
     Discard,
 }
 
-/// Ends the constructs that a value completes. Returns whether the value is a part of the record
-/// itself.
+/// Updates `open` after a value has ended: pops the tags that apply to the value, and a `#_` that
+/// discards it. Returns whether the value is a direct element of the outermost collection, and is
+/// not discarded.
 fn end_value(open: &mut Vec<Open>) -> bool {
     while open.pop_if(|it| *it == Open::Tag).is_some() {}
     let is_discarded = open.pop_if(|it| *it == Open::Discard).is_some();

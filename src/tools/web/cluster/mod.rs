@@ -132,7 +132,8 @@ impl Watched {
         let mut sight = self.cluster.look();
         self.answers.take(self.cluster.answers(), sight.now_ms);
         for (number, node) in sight.nodes.iter_mut().enumerate().filter(|(_, node)| !node.is_up) {
-            // The node may have lost its disk, and it has lost its requests.
+            // The node is down. Its copies are unknown, because it may have lost its disk. It will
+            // never answer the requests that were waiting for it.
             node.copies = None;
             self.answers.give_up(number, sight.now_ms);
         }

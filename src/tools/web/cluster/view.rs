@@ -300,7 +300,8 @@ fn answers(id: u64, watched: &Watched, sight: &Snapshot) -> Markup {
     let contact = sight.nodes.iter().position(is_there).unwrap_or(0);
     let merge = |Answered { key, values, .. }: &Answered| {
         let query = act(id, "ask").with("operation", "put").with("key", key);
-        // A field cannot hold line breaks or invalid bytes, and must not offer to store other text.
+        // Leave the input field empty if a value has control characters or invalid UTF-8. The field
+        // cannot hold them, so submitting the form would store a changed value.
         let is_lost = |letter: char| letter.is_control() || letter == char::REPLACEMENT_CHARACTER;
         let both = Some(values.join(", ")).filter(|both| !both.contains(is_lost));
         html! {

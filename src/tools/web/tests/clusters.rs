@@ -106,10 +106,9 @@ fn what_is_impossible_is_refused() {
 }
 
 #[test]
-fn old_clusters_make_room() {
+fn a_fourth_cluster_is_refused_and_the_first_keeps_running() {
     let town = Town::start("nodes=3&n=3&r=2&w=2");
-    for _ in 0..3 {
-        ask_with(&town.clusters, "!start?nodes=4&n=3&r=1&w=1");
-    }
-    assert!(ask_with(&town.clusters, &town.tick).contains("has stopped"));
+    let starts = [(); 3].map(|()| ask_with(&town.clusters, "!start?nodes=4&n=3&r=1&w=1"));
+    assert_eq!(starts.map(|page| page.contains("3 clusters are running")), [false, false, true]);
+    assert!(!ask_with(&town.clusters, &town.tick).contains("has stopped"));
 }

@@ -117,10 +117,13 @@ fn a_damaged_trace_file_is_refused_with_the_step() {
     assert!(other.contains("After step 3, n1 is in another state"), "{other}");
     file.steps.remove(0);
     assert!(open(&file.to_json()).contains("step 1"), "{}", open(&file.to_json()));
-    for text in ["", "{}", "<img src=x>", &json[..json.len() / 2]] {
+    for text in ["", "{}", &json[..json.len() / 2]] {
         let refused = open(text);
-        assert!(refused.contains("class=\"refusal\"") && !refused.contains("<img"), "{refused}");
+        assert!(refused.contains("class=\"refusal\""), "{refused}");
     }
+    // Any other text opens in the editor of scenarios, and stays text there.
+    let editor = ask(&asked(&open("<img src=x>"), "data-go").remove(0));
+    assert!(editor.contains("&lt;img") && !editor.contains("<img src=x"), "{editor}");
 }
 
 #[test]

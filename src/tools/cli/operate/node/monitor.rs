@@ -13,7 +13,8 @@ const STUCK: Duration = Duration::from_secs(5);
 /// Starts a thread that serves the monitoring endpoints until the process exits. `probe` is unset
 /// while the node is still loading its data.
 pub(super) fn serve(listener: TcpListener, probe: Arc<OnceLock<Probe>>) {
-    // Scrapers on other machines reach the node under names that it does not know.
+    // Check the `Host` header only if the listener is on loopback. On any other address, scrapers
+    // on other machines may use host names that the node does not know.
     let is_local = listener.local_addr().is_ok_and(|address| address.ip().is_loopback());
     let respond = move |request: &Request| {
         let refusal =

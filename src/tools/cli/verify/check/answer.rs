@@ -124,7 +124,8 @@ fn expectation(args: &CheckArgs, scenario: &Scenario, one: &Conclusion) -> Optio
     };
     Some(match scenario.expect.iter().find(|(listed, _)| *listed == property) {
         None => " Each check demands this property.".into(),
-        // The user knows which property the command line has named.
+        // Add no sentence if the user has named this property with `--property`, and there is a run
+        // to show. The user already knows what was expected.
         Some(_) if one.run.is_some() && args.question.property.contains(&property) => return None,
         Some((_, None)) => " It is expected to hold by default.".into(),
         Some(_) => format!(" The file expects `{}`.", one.opposite()),

@@ -24,6 +24,8 @@ fn counterexample(report: &Report, property: Property, actions: &[Action]) -> Va
 pub(super) fn add_conclusion(object: &mut Value, finding: &Finding, one: &Conclusion) {
     if let Some(explanation) = one.explanation() {
         object["cause"] = explanation.json();
+        // The cause of the conclusion also names the variation that the run needs.
+        object["cause"]["text"] = one.cause().unwrap_or_default().into();
     }
     if finding.status.has_no_run() {
         let scenario = finding.scenario();

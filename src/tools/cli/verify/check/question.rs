@@ -108,8 +108,8 @@ impl Question {
         Ok(())
     }
 
-    /// Returns the keys of `[cluster]` with which `--config` or `--zones` replaces those of a
-    /// scenario. Returns `None` if neither flag is given.
+    /// Returns the `[cluster]` settings that `--config` or `--zones` gives. They replace the
+    /// settings of a scenario. Returns `None` if neither flag is given.
     fn replacement(&self) -> anyhow::Result<Option<toml::Table>> {
         let file = self.flags.config.as_deref();
         let Some(members) = self.flags.zones.members(file)? else { return Ok(None) };

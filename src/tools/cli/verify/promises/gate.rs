@@ -57,11 +57,13 @@ impl Gate {
         gate
     }
 
-    /// Records `promise` unless `answer` says that it holds for any clients. An answer is missing
-    /// if a weaker guarantee is broken already.
+    /// Adds `promise` to `broken` if `answer` refutes it, or says that it holds only under
+    /// conditions. Adds it to `open` if `answer` is undecided. `answer` is `None` if a weaker
+    /// guarantee is already broken; `promise` then counts as broken too.
     fn judge(&mut self, promise: Promise, answer: Option<&Answer>) {
         let Some(answer) = answer else { return self.broken.push(promise.to_string()) };
-        // The cluster that was asked about meets the condition on its own size.
+        // Ignore `FewNodes`. That condition excludes only clusters that are larger than the one
+        // that the user has asked about.
         let is_conditional = answer.terms.conditions.iter().any(|one| *one != Condition::FewNodes);
         match answer.holds() {
             Some(true) if is_conditional => {

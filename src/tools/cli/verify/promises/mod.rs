@@ -58,8 +58,7 @@ Exit codes: 0 every promise has an answer and each required one is kept, 1 a req
 Examples:
   dynamo promises --n 3 --quorum strict --zones a,a,b,b,c,c
   dynamo promises --n 3 --r 2 --w 2 --show regular
-  dynamo promises --config node.toml --require no-lost-write,regular,zone-writes
-  dynamo promises --like cassandra-quorum")]
+  dynamo promises --config node.toml --require no-lost-write,regular,zone-writes")]
 pub(crate) struct PromisesArgs {
     /// Take the settings from a node's configuration file. Other flags override them
     #[arg(long, value_name = "FILE")]
@@ -169,6 +168,21 @@ fn cluster(settings: Settings, nodes: Option<u8>) -> anyhow::Result<Cluster> {
 }
 
 impl PromisesArgs {
+    /// Splits the guarantees that the user asks about into those with a known answer and those that
+    /// need a search. The second list is in the order of the searches.
+    fn known_and_open(&self, cluster: &Cluster) -> (Vec<Promise>, Vec<Promise>) {
+        let is_known = |it: &&Promise| !self.search && is_settled(cluster, **it, self.faults);
+        let is_asked = |promise: &&Promise| {
+            self.require.is_empty() || self.require.contains(&Requirement::Promise(**promise))
+        };
+        let (known, mut open): (Vec<Promise>, Vec<Promise>) =
+            Promise::ALL.iter().filter(is_asked).partition(is_known);
+        // The faults that lose a write often break the other guarantees too, so search for them
+        // first. Counterexamples to the guarantees about reads are found quickly, so they come next.
+        open.sort_by_key(|promise| (*promise != Promise::NoLostWrite, !promise.is_about_reads()));
+        (known, open)
+    }
+
     /// Decides every guarantee for `cluster`. Returns the answers as JSON, and the outcome for
     /// the exit code. Also prints them as sentences, unless `--json` or `--every` was given.
     fn ask(&self, cluster: &Cluster) -> anyhow::Result<(serde_json::Value, Outcome)> {
@@ -180,15 +194,7 @@ impl PromisesArgs {
         if has_sentences {
             say(self.head(cluster))?;
         }
-        let is_known = |it: &&Promise| !self.search && is_settled(cluster, **it, self.faults);
-        let is_asked = |promise: &&Promise| {
-            self.require.is_empty() || self.require.contains(&Requirement::Promise(**promise))
-        };
-        let (known, mut open): (Vec<Promise>, Vec<Promise>) =
-            Promise::ALL.iter().filter(is_asked).partition(is_known);
-        // The faults that lose a write often break the other guarantees too, so search for them
-        // first. Counterexamples to the guarantees about reads are found quickly, so they come next.
-        open.sort_by_key(|promise| (*promise != Promise::NoLostWrite, !promise.is_about_reads()));
+        let (known, open) = self.known_and_open(cluster);
         let meters = Meters::new(Promise::ALL.len());
         let (mut answers, mut last): (Vec<Answer>, _) = (Vec::new(), None);
         // Searches are slow, so print the known answers first. Then print each further answer when

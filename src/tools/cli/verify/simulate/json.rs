@@ -1,5 +1,5 @@
-//! The output of `dynamo simulate --json`, which `dynamo merge` reads. In this format, three tables
-//! of the simulation are written beside `setup`, and not inside it.
+//! The output of `dynamo simulate --json`, which `dynamo merge` reads. In this format, the tables
+//! `changes`, `steady` and `library` are written beside `setup`, and not inside it.
 
 use dynamo_simulator::{Changes, Library, Steady, Sum};
 use serde_json::{Map, Value};

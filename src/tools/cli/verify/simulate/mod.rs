@@ -34,7 +34,6 @@ usage or input.
 Examples:
   dynamo simulate --runs 1000
   dynamo simulate outage.toml --config node.toml --w 1 --svg outage.svg
-  dynamo simulate risky.toml --seed 17 --refine all
   dynamo simulate risky.toml --minimise lost.json       # then: dynamo replay lost.json")]
 pub(crate) struct SimulateArgs {
     /// The setup: cluster, clients and faults [default: five nodes and a mix of all faults]

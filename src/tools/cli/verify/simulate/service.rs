@@ -72,7 +72,8 @@ fn stale_row(name: String, seen: &Seen) -> Option<Vec<String>> {
     Some(vec![name, count, share, format!("{median:.1}"), format!("{highest:.1}")])
 }
 
-/// Returns the figures of each phase in plain units. A quantile that is a failed request is null.
+/// Returns the figures of each phase as JSON. A latency quantile is null if it falls among the
+/// failed requests, which count as slower than all others.
 pub(super) fn json(sum: &Sum) -> Vec<Value> {
     let mut phases = Vec::new();
     for phase in &sum.outcome.service.phases {

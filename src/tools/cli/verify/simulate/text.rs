@@ -9,7 +9,8 @@ use dynamo_simulator::{
 };
 use dynamo_transport::traffic::BYTES;
 
-/// Describes `sum`. `source` has the words of the command line that name its setup, each after a space.
+/// Formats the results in `sum` as text. `source` holds the command-line arguments that select the
+/// simulation's setup, each preceded by a space.
 pub(super) fn of(sum: &Sum, source: &str) -> String {
     let outcome = &sum.outcome;
     if outcome.runs == 0 {

@@ -79,8 +79,8 @@ impl User {
         shared.world().judge.pass_to_library(write, number, value.as_ref());
         let result = match value {
             Some(value) => self.client.put(key, value, context),
-            // The history records what the simulated client has read, so the library must not read
-            // the key itself.
+            // Always pass a context, even an empty one. Without a context, the library would read
+            // the key itself, and delete values that the history does not record as read.
             None => {
                 let nothing = shared.world().files.config.versioning().empty_context();
                 self.client.delete(key, context.or(Some(nothing)))

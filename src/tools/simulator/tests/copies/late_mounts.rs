@@ -8,8 +8,8 @@ use dynamo_protocol::ids::{Key, NodeId, Value};
 use dynamo_protocol::membership::Command;
 use dynamo_protocol::message::{Answer, Operation};
 
-/// Restarts all founders on empty disks, in a drawn order and with drawn pauses. Returns the disks
-/// that they had.
+/// Restarts all founders on empty disks, in random order and with random pauses. Returns their
+/// original disks.
 fn start_without_volumes(network: &mut Network) -> Vec<Disk> {
     let mut volumes = Vec::new();
     for machine in 0..FOUNDERS {
@@ -46,7 +46,8 @@ fn nodes_without_their_volumes_refuse_until_these_are_mounted() {
         network.await_whole(0);
         let volumes = start_without_volumes(network);
         assert_all_refuse(network);
-        // A restart finds the records of the first start, but must not take them for a cluster.
+        // Restart the nodes, still without their volumes. Each node finds the records that it wrote
+        // at its previous start, but must not treat them as proof that it belongs to a cluster.
         for machine in 0..FOUNDERS {
             network.start(machine, Flag::None);
         }

@@ -7,7 +7,7 @@
 //!
 //! `machines.rs` has the actions on machines and disks, and `moves.rs` those on addresses.
 //! `pairs.rs` runs two simple operations, such as a restart and a join, one after the other.
-//! `volumes.rs` starts nodes on disks that look current or new, but are not.
+//! `volumes.rs` starts nodes on snapshots, on backups, or without their volumes.
 
 mod machines;
 mod moves;

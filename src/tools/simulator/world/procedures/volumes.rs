@@ -26,16 +26,17 @@ pub(super) fn tasks_of_late_mount(members: &[u32]) -> Vec<Task> {
 }
 
 impl World {
-    /// Returns `None` if the cluster has removed tombstones. The node may not notice the snapshot,
-    /// so it would not refuse to run on it.
+    /// Returns the tasks that crash `node` and restart it on a snapshot of its disk. Returns `None`
+    /// if W is 1, or if the cluster has removed tombstones. A node must not run on
+    /// old data after such a removal, but it may not detect a snapshot, and so would not refuse.
     pub(super) fn tasks_of_snapshot(&self, node: u32) -> Option<Vec<Task>> {
         use Task::{BackUp, Boot, Kill, Restore};
         let is_safe = self.may_lose_disk() && !self.files.has_reaped;
         is_safe.then(|| vec![BackUp(node), Kill(node), Restore(node), Boot(node)])
     }
 
-    /// Returns `None` if the cluster has removed tombstones, because the manual then demands further
-    /// steps.
+    /// Returns the tasks that back up all `members` and later restore them all. Returns `None` if
+    /// the cluster has removed tombstones, because the manual then demands further steps.
     pub(super) fn tasks_of_whole_restore(&mut self, members: &[u32]) -> Option<Vec<Task>> {
         if self.files.has_reaped {
             return None;
