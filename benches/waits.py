@@ -6,6 +6,7 @@
 
 It prints the CPU time and the peak memory of the command, and their growth. The nodes of a cluster are not counted.
 It exits with 1 if one of them grows more than 13 times. The commands on a cluster time the client library.
+It needs GNU time.
 """
 import argparse
 import json
@@ -39,14 +40,13 @@ class Bench:
 
     def cost(self, command: str) -> tuple[float, float]:
         """Runs a command of the program. Returns its CPU seconds, and its peak memory in MiB."""
-        with tempfile.TemporaryFile() as errors:
-            process = subprocess.Popen([self.program, *command.split()], cwd=self.folder, stdout=subprocess.DEVNULL, stderr=errors)
-            _, status, usage = os.wait4(process.pid, 0)
-            process.returncode = os.waitstatus_to_exitcode(status)
-            if process.returncode != 0:
-                errors.seek(0)
-                sys.exit(f"`dynamo {command}` has exited with {process.returncode}: {errors.read().decode()}")
-        return usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024
+        # GNU time starts the program, because a child of this script would inherit its peak memory.
+        timed = ["time", "--format", "%U %S %M", self.program, *command.split()]
+        done = subprocess.run(timed, cwd=self.folder, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, check=False)
+        if done.returncode != 0:
+            sys.exit(f"`dynamo {command}` has exited with {done.returncode}: {done.stderr}")
+        user, system, kibibytes = map(float, done.stderr.splitlines()[-1].split())
+        return user + system, kibibytes / 1024
 
 
 def history(bench: Bench, kind: str, operations: int) -> str:

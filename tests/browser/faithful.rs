@@ -44,7 +44,8 @@ pub(crate) fn changed_run() {
     for flags in ["--with versioning=dotted", "--without c1"] {
         let changed = Explorer::start(&format!("{} {flags}", saved.display()), "cluster");
         page.navigate(&changed.link);
-        page.wait(&shows("#verdicts", "Holds: Always no-lost-write"));
+        page.wait(&shows("#verdicts", "Holds: Eventually converges"));
+        assert_eq!(page.value(&shows("#verdicts", "Refuted")), false, "{flags}");
     }
 }
 

@@ -58,3 +58,15 @@ fn a_node_file_replaces_the_cluster_of_a_scenario_and_keeps_its_expectations() {
     assert_eq!((run("check"), run("check --w 1")), (Some(0), Some(1)));
     assert_eq!(run("trace --w 1 --property no-lost-write"), Some(0));
 }
+
+#[test]
+fn the_faults_that_lose_a_write_are_tried_on_reads() {
+    let flags = "--n 3 --r 2 --w 2 --quorum strict --nodes 6 --faults 2 --timeout 1m";
+    let (_, output, _) =
+        finish(&mut command(&format!("promises {flags} --require no-lost-write,regular")));
+    assert!(
+        output.contains("REQUIRED, BUT NOT KEPT: no-lost-write")
+            && !output.contains("A limit came"),
+        "{output}"
+    );
+}

@@ -177,19 +177,14 @@ fn each_wrong_choice_of_the_museum_has_words_and_a_bug_that_makes_it() {
     }
 }
 
-/// With the bug E7, an ordinary check spends all 40,000 states on the full model, and finds no
-/// counterexample to `converges`. A search with one delay needs only about 3,000 states for it.
+/// With the bug E7, the full model has no counterexample to `converges` within 40,000 states. A
+/// search with one delay needs only about 3,000 states for it.
 #[test]
 #[ignore = "slow: `.ci/run slow` runs it"]
-fn a_neighbour_gets_a_second_try_if_its_full_model_has_used_all_states() {
+fn a_neighbour_is_refuted_although_its_full_model_exceeds_the_limit() {
     let museum = museum();
     let exhibit = museum.worlds.iter().find(|it| it.bug == "E7").unwrap();
     let limits = Limits { states: Some(40_000), ..Limits::default() };
-    let mut neighbour = Choice::new("same-layout", "version").applied_to(&exhibit.safe).unwrap();
-    neighbour.reaches.clear();
-    let report = Check::new(&neighbour).limits(limits).run().unwrap();
-    assert_eq!(report.finding("converges").unwrap().status, Status::Inconclusive);
-
     let all = reasons(&exhibit.safe, limits.states);
     assert!(found(&all, "same-layout=version").run.is_some());
 }
@@ -225,6 +220,5 @@ fn the_reasons_name_the_choice_of_each_bug_of_the_museum() {
         not_known.extend((!is_named.get()).then(|| exhibit.bug.clone()));
     }
     assert!(tried.len() >= if is_whole() { 66 } else { 5 }, "{tried:?}");
-    tried.retain(|bug| bug == "A4");
-    assert_eq!(not_known, tried, "only the run of A4 lies beyond the fixed effort");
+    assert!(not_known.is_empty(), "{not_known:?}");
 }

@@ -51,14 +51,14 @@ fn a_proof_gets_more_states_than_the_other_searches() {
 
 #[test]
 #[ignore = "slow: `.ci/run slow` runs it"]
-fn a_hopeless_full_model_is_tried_once() {
+fn a_hopeless_full_model_gets_only_the_first_tries() {
     let join = "membership = { founders = 3, operators = [['join 3@0']] }";
     let join = scenario("nodes = 4, n = 3, r = 2, w = 2, partitions = 16", "put k, get k", join);
     // Small batches keep the coarse form away from this change.
     let join = Scenario { batches: Batches::Small, ..join };
     let report = Check::new(&asking(join, Property::Regular)).limits(up_to(60_000)).run().unwrap();
     assert!(report.searches().iter().any(|it| it.delays == Some(1) && it.budget > Some(10_000)));
-    assert_eq!(report.searches().iter().filter(|it| it.kind == "full").count(), 1);
+    assert!(report.searches().iter().all(|search| search.kind != "full" || search.row == "first"));
 }
 
 #[test]
@@ -268,7 +268,7 @@ fn a_higher_bound_takes_the_place_of_a_distant_full_model() {
     let report =
         Check::new(&asking(change, Property::Regular)).limits(up_to(300_000)).run().unwrap();
     assert_eq!(report.property(Property::Regular).unwrap().delays(), Some(3));
-    assert_eq!(report.searches().iter().filter(|it| it.kind == "full").count(), 1);
+    assert!(report.searches().iter().all(|search| search.kind != "full" || search.row == "first"));
 }
 
 #[test]

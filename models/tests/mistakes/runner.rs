@@ -135,7 +135,7 @@ fn wrong(report: &Report) -> Vec<String> {
 
 /// Prints the verdicts, the setup, and the counterexamples of unexpected verdicts.
 fn tell(report: &Report) {
-    println!("{report}\nno abstraction: {:?}", report.no_abstraction);
+    println!("{report}\nno abstraction: {:?}", report.no_abstraction());
     tell_coarse(report);
     println!("{}", text(&Trace::new(&report.model, None, &[])));
     for different in report.properties().iter().filter(|j| j.outcome() == Outcome::Different) {

@@ -17,6 +17,8 @@ use std::path::Path;
 const RESERVE_DIVISOR: u64 = 3;
 const MIN_RESERVE_BYTES: u64 = 32 << 20;
 const MAX_RESERVE_BYTES: u64 = 1 << 30;
+/// The number of blocks into which a trial allocation is split.
+const TRIAL_BLOCKS: u64 = 16;
 
 /// The writes for which a node has enough memory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -94,19 +96,20 @@ fn reserve(used: u64) -> u64 {
     (used / RESERVE_DIVISOR).clamp(MIN_RESERVE_BYTES, MAX_RESERVE_BYTES)
 }
 
-/// Returns roughly the largest block size, up to `bytes`, that the allocator grants now. It finds
-/// the size by trial allocations. These are never written to, so they take no physical memory.
-fn allocatable(mut bytes: u64) -> u64 {
-    let is_granted = |bytes: u64| {
+/// Returns roughly how many of `bytes` the allocator grants now, by trial allocations. The blocks
+/// are never written to, so they take no physical memory. They are small enough to fit into the
+/// areas that the allocator has already reserved.
+fn allocatable(bytes: u64) -> u64 {
+    let block_bytes = bytes / TRIAL_BLOCKS;
+    let mut blocks = Vec::with_capacity(TRIAL_BLOCKS as usize);
+    for _ in 0..TRIAL_BLOCKS {
         let mut block = Vec::<u8>::new();
-        let result = block.try_reserve_exact(bytes as usize);
-        std::hint::black_box(&block);
-        result.is_ok()
-    };
-    while !is_granted(bytes) {
-        bytes -= bytes.div_ceil(8);
+        if block.try_reserve_exact(block_bytes as usize).is_err() {
+            break;
+        }
+        blocks.push(block);
     }
-    bytes
+    std::hint::black_box(&blocks).len() as u64 * block_bytes
 }
 
 #[cfg(test)]
