@@ -60,8 +60,9 @@ fn a_node_file_replaces_the_cluster_of_a_scenario_and_keeps_its_expectations() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn the_faults_that_lose_a_write_are_tried_on_reads() {
-    let flags = "--n 3 --r 2 --w 2 --quorum strict --nodes 6 --faults 2 --timeout 1m";
+    let flags = "--n 3 --r 2 --w 2 --quorum strict --nodes 6 --faults 2 --timeout 20s";
     let (_, output, _) =
         finish(&mut command(&format!("promises {flags} --require no-lost-write,regular")));
     assert!(

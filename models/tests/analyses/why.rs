@@ -3,7 +3,7 @@
 
 use crate::is_whole;
 use crate::scenario;
-use dynamo_models::check::{Check, Status};
+use dynamo_models::check::Check;
 use dynamo_models::scenario::{Choice, Museum, Scenario};
 use dynamo_models::search::Limits;
 use dynamo_models::trace::{TraceFile, replay_on_core};

@@ -39,11 +39,12 @@ pub use terms::{Condition, Terms};
 pub(crate) use advice::cost;
 
 use crate::analyses::ways::{Aim, Search, SearchOptions};
-use crate::check::{Check, Status};
+use crate::check::{Check, Finder, Status};
 use crate::cluster_model::{ClusterModel, ModelError};
 use crate::guarantees::rules::{self, minimal, needs_fault};
 use crate::scenario::{
-    Cluster, FaultCounts, Faults, MAX_NODES, Property, Quorum, ReadRepair, Settings, Switch,
+    Cluster, Fault, FaultCounts, Faults, MAX_NODES, Property, Quorum, ReadRepair, Scenario,
+    Settings, Switch,
 };
 use crate::search::{Limits, Progress};
 use crate::trace::{self, Found, model_for};
@@ -137,6 +138,22 @@ pub fn counterexample(
     limits: Limits,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Found, ModelError> {
+    let sees_acknowledged = matches!(promise, Promise::Regular | Promise::ReadYourWrites);
+    if sees_acknowledged && faults[Fault::DiskLoss] > 1 {
+        // A get misses a write that is lost. The run that loses the write is much shorter than
+        // the run with that get, so search for it first, and then continue it.
+        let world = Promise::ReadYourWrites.scenarios(cluster, Faults::at_most(faults)).remove(0);
+        let world = Scenario { expect: Vec::new(), ..world };
+        if let Found::Trace(lost) =
+            trace::counterexample(&world, Some(Property::NoLostWrite), limits, report)?
+        {
+            let mut finder = Finder::new(limits, report);
+            let found = finder.continuation((&lost, usize::MAX), Some(promise.property()), None)?;
+            if matches!(found, Found::Trace(_)) {
+                return Ok(found);
+            }
+        }
+    }
     let mut without = Found::Holds;
     for world in promise.scenarios(cluster, Faults::at_most(faults)) {
         match trace::counterexample(&world, Some(promise.property()), limits, report)? {

@@ -67,13 +67,6 @@ impl Promise {
     /// The smallest scenarios in which these faults can break the guarantee.
     pub fn scenarios(self, cluster: &Cluster, faults: Faults) -> Vec<Scenario> {
         let mut worlds = self.searched_worlds(cluster, faults);
-        // A get that misses its client's own write is stale too. With only lost disks, that
-        // scenario is much smaller than one with a separate reader, so it comes first.
-        let disks = faults[Fault::DiskLoss];
-        if self == Promise::Regular && disks > 1 && disks == faults.budgets.total() {
-            let own = Promise::ReadYourWrites.worlds_of_one_put(cluster, faults).remove(0);
-            worlds.insert(0, Scenario { clients: own.clients, ..worlds[0].clone() });
-        }
         // Add a scenario whose client puts even after a failed get. The guarantee's conditions
         // forbid that. So this scenario only serves to show a counterexample, and does not decide
         // the verdict.
