@@ -49,7 +49,8 @@ pub struct ActorCluster {
     pub(crate) history: History,
     /// `cluster` in its compact form, which caches the steps of the actors.
     pub packed: Arc<Packed>,
-    /// Set if background messages repeat. The model then has more runs than the scenario.
+    /// Set if a background message, which belongs to no request, may arrive any number of times.
+    /// The model then includes runs that the scenario does not allow.
     pub repeating: Option<Arc<Repeating>>,
 }
 

@@ -166,9 +166,14 @@ pub(crate) fn nodes_of_zone(zones: &[String], name: &str) -> Result<Vec<usize>, 
 pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), ScenarioError> {
     let (mut table, mut key, mut named) = (root.required_table("[cluster]")?, "nodes", Vec::new());
     if let Some(faults) = root.table("[faults]")? {
+        let most = scenario.founders().min(MAX_NODES) - 1;
+        let text = faults.get(KEY).and_then(|value| value.get_ref().as_str());
+        let quoted_count = text.filter(|text| !is_zone(scenario, text)).map(str::parse);
         if faults.get(KEY).is_some_and(|it| it.get_ref().is_integer()) {
-            let count = faults.bounded(KEY, 0, scenario.founders().min(MAX_NODES) - 1)?;
-            scenario.faults.down = Down::any(count.unwrap_or(0));
+            scenario.faults.down = Down::any(faults.bounded(KEY, 0, most)?.unwrap_or(0));
+        } else if let Some(Ok(count)) = quoted_count {
+            between(KEY, count, 0, most.into()).map_err(|it| faults.problem_with(KEY, it))?;
+            scenario.faults.down = Down::any(count as u8);
         } else {
             named = read_names(&faults, scenario)?;
         }
@@ -177,6 +182,12 @@ pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), Scen
         }
     }
     take_down(scenario, &named).map_err(|it| table.problem_with(key, it))
+}
+
+/// Whether a node is in the zone `name`. A text means that zone even if it looks like a number or
+/// a node, because some providers call their zones 1, 2 and 3.
+fn is_zone(scenario: &Scenario, name: &str) -> bool {
+    scenario.placement.zones.iter().any(|zone| plain(zone) == plain(name))
 }
 
 fn read_names(table: &Table<'_>, scenario: &Scenario) -> Result<Vec<usize>, ScenarioError> {
@@ -192,7 +203,8 @@ fn read_names(table: &Table<'_>, scenario: &Scenario) -> Result<Vec<usize>, Scen
     for item in table.array(KEY, help)? {
         let name = item.get_ref().as_str();
         let number = item.get_ref().as_integer().map(|it| it.as_str());
-        let number = number.or(name.map(super::steps::node_number));
+        let node_name = name.filter(|name| !is_zone(scenario, name)).map(plain);
+        let number = number.or(node_name.as_deref().map(super::steps::node_number));
         let nodes = match (number.and_then(|it| it.parse().ok()), name) {
             (Some(node), _) => {
                 between("a node of down", node, 0, i64::from(members) - 1).map_err(fail)?;

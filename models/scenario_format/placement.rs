@@ -101,8 +101,8 @@ fn zones(cluster: &Table<'_>, nodes: u8) -> Result<Vec<String>, ScenarioError> {
 
 /// Checks the name of a zone.
 pub fn check_zone(zone: &str) -> Result<(), Problem> {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
-    if (1..=MAX_KEY_CHARS).contains(&zone.len()) && zone.chars().all(is_plain) {
+    let is_plain = |c: char| c.is_alphanumeric() || "._-".contains(c);
+    if (1..=MAX_KEY_CHARS).contains(&zone.chars().count()) && zone.chars().all(is_plain) {
         return Ok(());
     }
     let help = format!("use 1 to {MAX_KEY_CHARS} letters, digits, `.`, `_` and `-`");

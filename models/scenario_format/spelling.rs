@@ -8,7 +8,7 @@ use dynamo_text_files::spelling::{self, normalise_setting, switch};
 use toml::de::{DeTable, DeValue};
 
 /// The keys outside `[cluster]` whose values are free text, and must not be normalised.
-const VERBATIM: [&str; 3] = ["title", "note", "zone-loss"];
+const VERBATIM: [&str; 4] = ["title", "note", "zone-loss", "down"];
 
 /// The keys outside `[cluster]` that take `on` or `off`, and so also accept `true` and `false`. The
 /// keys of `FaultSwitch` do too, but are not listed here.

@@ -71,3 +71,23 @@ fn the_faults_that_lose_a_write_are_tried_on_reads() {
         "{output}"
     );
 }
+
+#[test]
+fn a_zone_may_have_a_number_or_any_letters_as_its_name() {
+    for (zones, down, code) in [
+        ("112222", "'2'", 1),
+        ("112222", "['2']", 1),
+        ("üüéééé", "'é'", 1),
+        ("112222", "1", 0),
+        ("aabbbb", "'1'", 0),
+    ] {
+        let text = format!(
+            "format = 1\nclient = [{{ steps = ['put k'] }}]\nfaults.down = {down}\n\
+             outcomes = {{ 'c0.1 = failed' = 'never' }}"
+        );
+        let mut check = command("check --config");
+        check.arg(node_file(zones)).arg(file("zone-names.toml", &text));
+        let (exit, output, errors) = finish(&mut check);
+        assert_eq!(exit, Some(code), "{zones} {down}: {output}{errors}");
+    }
+}

@@ -30,8 +30,8 @@ pub(super) struct Points<'a> {
     program: &'a dyn Program,
     /// For each client, its stage. A client starts when all clients of lower stages have finished.
     stages: &'a [usize],
-    /// Whether the cluster keeps siblings, which is false for last-writer-wins. Only then can a get
-    /// find a tombstone beside a value.
+    /// Whether the cluster keeps siblings, which is false for last-writer-wins. Only with siblings
+    /// can a get find a tombstone beside a value.
     has_siblings: bool,
     /// The tree nodes of all clients, indexed by `Point`. Entry `i` is the root of client `i`.
     nodes: Vec<TreeNode>,

@@ -131,8 +131,9 @@ impl Searches<'_> {
             match report.property(lemma).map(|finding| (finding.status, finding)) {
                 Some((Status::Holds, base)) => self.clear(&std::mem::take(&mut query.open), base),
                 Some((Status::Refuted, _)) => query.lemma = None,
-                // The lemma is undecided, and this is not the last round. Divide this round's state
-                // limit among the endings, so that together they cost no more than the lemma did.
+                // The lemma is undecided, and a later round will allow more states. Divide this
+                // round's state limit among the candidates in `query.open`, so that their searches
+                // together cost no more than the lemma's search.
                 _ if states != self.deadline.limits.states => {
                     states = states.map(|all| all.div_ceil(query.open.len() as u64));
                 }

@@ -90,7 +90,8 @@ impl Repeating {
         self.stored.load(Relaxed) * 4 * size_of::<Packet>() as u64
     }
 
-    /// Moves the background messages of `state` into a set, and takes all idle steps. `earlier` is
+    /// Moves the background messages of `state` into a set, and returns it. Also adds the messages
+    /// of all *idle* steps, which only send background messages. `earlier` is
     /// the set before the step that led to `state`, or `None` in the initial state.
     pub fn split(&self, state: &mut PackedState, earlier: Option<Background>) -> Background {
         let caches = &mut *self.packed.caches.mine();

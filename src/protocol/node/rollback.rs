@@ -368,10 +368,10 @@ pub(super) fn number(base: &Base, name: &RecordKey) -> u64 {
 /// The value is stored on disk, because the neighbour may not answer before this node restarts.
 const ANY: u64 = u64::MAX;
 
-/// How far a new or restored disk jumps above the rollback counter that a neighbour reports. A
+/// A node with a new or restored disk sets its rollback counter this much higher than the one that
+/// a neighbour reports. A
 /// higher counter from the lost disk may still be in flight to that neighbour, and must not make
-/// the new disk look like a backup. The value exceeds the increments that a node makes in six
-/// hours.
+/// the new disk look like a backup. In normal use, a counter grows by less than this in six hours.
 const UNHEARD_RAISES: u64 = 1 << 20;
 
 /// The amount by which a rollback counter rises. A neighbour that does not vouch reports one less

@@ -1,5 +1,5 @@
-//! The settings of a cluster. Every configuration file has them in its table `[cluster]`, and every
-//! command line has them as flags.
+//! The settings of a cluster. Configuration files have them in the table `[cluster]`. Commands that
+//! start or model a cluster take them as flags.
 //!
 //! [`SETTINGS`] describes each setting once: its key, its values, its help text, how to read it and
 //! how to print it. Parsers, printers, help texts and error messages use this table. A new

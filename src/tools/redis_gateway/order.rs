@@ -8,7 +8,7 @@
 //! has read. So clocks decide only between puts that did not see each other.
 //!
 //! Only `SET` and `DEL` have timestamps, and only their clients accept that one write hides another.
-//! If any other write is among the siblings, `GET` does not choose.
+//! If the siblings differ and any other write is among them, `GET` reports a conflict.
 
 use crate::writes::SLOW;
 use dynamo_client::wire::now_us;

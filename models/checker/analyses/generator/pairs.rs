@@ -104,9 +104,9 @@ pub(super) fn sample(pair: Pair, seed: u64) -> Sample {
 fn setup([first, second]: [Routine; 2], founders: usize, is_lossy: bool) -> Vec<&'static str> {
     let mut steps = vec!["call 0"];
     if matches!(first, NoticedBackup | UnnoticedBackup) || second == UnnoticedBackup {
-        // A `flush` step saves the node's disk as its backup, and raises the node's rollback
-        // counter. If `is_lossy` is set, n1 flushes before n0 raises its counter. The backups of
-        // both nodes then record the same counter for n0.
+        // A `flush` step saves the node's disk as its backup. With unnoticed backups, the node then
+        // raises its rollback counter. If `is_lossy` is set, n1 flushes first, so both backups
+        // record n0's counter from before that rise.
         steps.extend(if is_lossy { ["flush 1", "flush 0"] } else { ["flush 0", "flush 1"] });
     }
     steps.push("call 0");

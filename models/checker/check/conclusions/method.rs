@@ -7,8 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Returns one sentence for each search method behind the verdicts that have no counterexample or
 /// example, such as `Searched 28 states: an abstraction of the runs.`
 ///
-/// The number counts the states of the searches that decided these verdicts. It counts the states
-/// of all searches in the sentence for inconclusive verdicts, and also if every verdict has a run.
+/// The number counts the states of the searches that decided these verdicts. For inconclusive
+/// verdicts, it counts the states of all searches. If every verdict has a counterexample or an
+/// example, one sentence gives only that total.
 pub fn method_line(report: &Report) -> String {
     let findings = report.properties().iter().chain(report.outcomes());
     let without_run = Vec::from_iter(findings.filter(|finding| finding.trace.is_none()));

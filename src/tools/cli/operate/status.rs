@@ -236,7 +236,7 @@ fn compare(
     Some(bulk)
 }
 
-/// Connects to all members of the cluster whose nodes have answered in `survey`.
+/// Connects to the whole cluster. The first answer in `survey` that names a cluster says which one.
 fn connect(args: &StatusArgs, survey: &Survey) -> Option<Bulk> {
     let cluster = survey.nodes.iter().find_map(|(_, status)| Cluster::of(status.as_ref()?))?;
     let nodes = Vec::from_iter(survey.nodes.iter().map(|(node, _)| *node));

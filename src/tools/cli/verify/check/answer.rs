@@ -116,12 +116,15 @@ pub(super) fn verdicts(args: &CheckArgs, scenario: &Scenario, all: &[Conclusion]
 /// For an unexpected verdict, returns a sentence that says what was expected instead. The sentence
 /// starts with a space, so that it can be appended to the verdict.
 fn expectation(args: &CheckArgs, scenario: &Scenario, one: &Conclusion) -> Option<String> {
-    if one.outcome != Outcome::Different || args.question.with.adds() {
+    if one.outcome != Outcome::Different {
         return None;
     }
     let Some(property) = one.property() else {
         return Some(format!(" The file expects `{}`.", one.opposite()));
     };
+    if args.question.with.adds() {
+        return None;
+    }
     Some(match scenario.expect.iter().find(|(listed, _)| *listed == property) {
         None => " Each check demands this property.".into(),
         // Add no sentence if the user has named this property with `--property`, and there is a run

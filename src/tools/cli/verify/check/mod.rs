@@ -306,9 +306,10 @@ impl CheckArgs {
         if named.scenario.tier == Tier::Default && !self.question.with.adds() {
             check = check.testing_the_protocol();
         }
-        // A test shows that no variation changes the verdict of a built-in scenario. So try them only
-        // if the user asked for a single scenario, to save time. A shard may get a single scenario
-        // by chance, but must give the same results as the unsharded check.
+        // Variations, such as skewed clocks or late puts, change no verdict of a built-in scenario,
+        // as a test shows. To save time, try them only if the user asked for a single scenario.
+        // Never try them in a shard: it may get a single scenario by chance, and must give the same
+        // results as the unsharded check.
         check.with_variations(scenarios == 1 && self.shard.is_none())
     }
 
