@@ -6,12 +6,13 @@
 links    Repair, handoff, refill and join at 10 and 100 Mbit/s. Each must move its data at half the link's rate or more,
          with at most 1.5 times the bytes of the data. All nodes share one link: loopback, limited by `tc`.
 writers  1 to 200 writers of 100 B, 10 KB and 1 MiB. Beyond its peak, throughput must stay at 70 % of it or more.
+         Each figure is the median of three rounds.
 hot      The datagrams of an operation on one key of 10 KB, and on 1,000 keys. No figure is required.
 
-It needs Linux, `tc`, and root or user namespaces, and takes less than four minutes. It exits with 1 if a figure falls short.
+It needs Linux, `tc`, and root or user namespaces, and takes about six minutes. It exits with 1 if a figure falls short.
 DYNAMO names the command (default: target/release/dynamo). VALUE_BYTES is the size of the values on links (default: 200000).
 """
-import contextlib, json, os, re, shutil, signal, subprocess, sys, tempfile, time, urllib.request
+import contextlib, json, os, re, shutil, signal, statistics, subprocess, sys, tempfile, time, urllib.request
 
 DYNAMO = os.path.abspath(os.environ.get("DYNAMO", "target/release/dynamo"))
 VALUE_BYTES = int(os.environ.get("VALUE_BYTES", 200_000))
@@ -21,6 +22,8 @@ LINK_SECONDS = 3
 MAX_SECONDS = 12
 WRITER_SECONDS = 3
 WRITERS = (1, 4, 16, 50, 200)
+# One slow or fast moment of the machine must not decide the result, so the numbers of writers take turns.
+WRITER_ROUNDS = 3
 
 
 def run(*words, **environment):
@@ -154,11 +157,12 @@ def move(case, mbit):
 
 def write(value_bytes):
     """Measures puts a second for each number of writers. Returns whether the figures suffice."""
-    rates = []
-    for writers in WRITERS:
+    samples = {writers: [] for writers in WRITERS}
+    for writers in WRITERS * WRITER_ROUNDS:
         with Cluster(3) as cluster:
             load = ("--workload", "insert", "--keys", 1, "--value-bytes", value_bytes, "--seconds", WRITER_SECONDS)
-            rates.append(cluster.ask("bench", *load, "--clients", writers, nodes=3).get("rate", 0))
+            samples[writers].append(cluster.ask("bench", *load, "--clients", writers, nodes=3).get("rate", 0))
+    rates = [statistics.median(samples[writers]) for writers in WRITERS]
     # Few writers cannot reach the peak: each waits for its answer.
     least = min(rates[rates.index(max(rates)):]) / max(*rates, 1)
     print(f"{value_bytes:11}", *(f"{rate:7.0f}" for rate in rates), f"{least:21.0%}{verdict(least >= 0.7)}", flush=True)
