@@ -4,6 +4,7 @@
 #   benches/operations.sh [move] [disks] [replace] [twin] [dead] [soak]
 #
 # KEYS: keys that are moved. TURN: seconds of one measurement. TURNS: those of the soak. LOAD: percent of the highest rate.
+# CPU_LOAD: lowers the rate until the nodes use at most this percentage of the CPU time that they use at the highest rate.
 # FLAGS: more of them for `dynamo bench`. CPU: each node gets so many percent (10 or more) of one processor and no more, like a slow machine of its own. Needs root.
 set -euo pipefail
 dynamo=$(realpath "${DYNAMO:-target/release/dynamo}")
@@ -70,12 +71,27 @@ fill() {
 bench=(env MIMALLOC_ALLOW_THP=0 "$dynamo" bench --json --keys $((KEYS / 100)) --clients 128 ${FLAGS:-})
 row() {
   jq -er --arg name "$1" '"\($name): \(.rate) a second for \(.seconds | round) s, \([.operations[].failed] + [.unsent] | add) failed, " +
-    ([.operations | to_entries[] | "\(.key) p50 \(.value["p50-ms"]) p99 \(.value["p99-ms"]) ms"] | join(", "))' "${2:-load.json}"
+    ([.operations | to_entries[] | "\(.key) p50 \(.value["p50-ms"]) p99 \(.value["p99-ms"]) p99.9 \(.value["p99.9-ms"]) ms"] | join(", "))' "${2:-load.json}"
 }
 find_the_rate() {
   "${bench[@]}" --seconds "$TURN" >load.json || true
   row "highest rate"
   rate=$(jq ".rate * $LOAD / 100 | ceil" load.json)
+  [ -z "${CPU_LOAD:-}" ] || lower_the_rate
+}
+# The CPU time falls far more slowly than the rate, because the nodes' batches shrink.
+lower_the_rate() {
+  local peak used
+  peak=$(ticks_of_nodes)
+  while used=$(ticks_of_nodes --rate "$rate") && ((used * 100 > peak * CPU_LOAD)); do rate=$((rate * 4 / 5)); done
+  echo "At $rate a second, the nodes use $((used * 100 / peak)) % of the CPU time of the highest rate."
+}
+# Runs the load with these flags, and prints the CPU time that the first three nodes have used for it.
+ticks_of_nodes() {
+  local files=("/proc/${process[0]}/stat" "/proc/${process[1]}/stat" "/proc/${process[2]}/stat") before
+  before=$(awk '{ sum += $14 + $15 } END { print sum }' "${files[@]}")
+  "${bench[@]}" --no-fill --seconds "$TURN" "$@" >load.json || true
+  awk -v before="$before" '{ sum += $14 + $15 } END { print sum - before }' "${files[@]}"
 }
 turn() { "${bench[@]}" --no-fill --rate "$rate" --seconds "$TURN" >load.json || true; row "$1"; }
 during() {
