@@ -23,7 +23,7 @@ pub(super) type Watch<'a> = &'a mut dyn FnMut(usize) -> Option<Stopped>;
 /// The parameters of one search on the ideal store: what a get may return (`rule`), which runs are
 /// searched (`bounds`), and the maximum number of replies to try.
 #[derive(Clone, Copy)]
-pub(super) struct Scope {
+pub(super) struct SearchScope {
     pub(super) rule: Rule,
     pub(super) bounds: Bounds,
     pub(super) replies: usize,
@@ -41,7 +41,7 @@ pub(super) struct Ending {
 /// A search on the ideal store that returns the endings of its runs one by one.
 pub(super) struct Endings {
     pub(super) search: IdealSearch,
-    scope: Scope,
+    scope: SearchScope,
     next_look: usize,
     /// Whether the search has given up, because `scope` allows too many runs or endless ones.
     pub(super) is_too_large: bool,
@@ -50,7 +50,7 @@ pub(super) struct Endings {
 }
 
 impl Endings {
-    pub(super) fn new(points: &Points<'_>, scope: Scope) -> Endings {
+    pub(super) fn new(points: &Points<'_>, scope: SearchScope) -> Endings {
         let search = IdealSearch::new(&points.first(), scope.rule, scope.bounds);
         Endings { search, scope, next_look: REPLIES_A_LOOK, is_too_large: false, stopped: None }
     }
@@ -121,7 +121,7 @@ pub(super) const SUCCESS: usize = usize::MAX;
 /// `scope` allows too many runs to list.
 pub(super) fn list(
     points: &mut Points<'_>,
-    scope: Scope,
+    scope: SearchScope,
     skipped: &BTreeSet<usize>,
     watch: Watch<'_>,
 ) -> Result<Option<Listing>, ApplicationError> {
@@ -151,7 +151,7 @@ pub(super) fn list(
 /// can be ruled out, so the function returns all of `goals`.
 pub(super) fn possible(
     points: &mut Points<'_>,
-    scope: Scope,
+    scope: SearchScope,
     goals: &BTreeSet<usize>,
     watch: Watch<'_>,
 ) -> Result<BTreeSet<usize>, ApplicationError> {

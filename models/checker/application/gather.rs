@@ -12,7 +12,7 @@
 //!    alone are not enough, because they are about an abstract model.
 
 use super::ApplicationError;
-use super::endings::{Endings, FEW_REPLIES, Listing, SUCCESS, Scope, list, possible};
+use super::endings::{Endings, FEW_REPLIES, Listing, SUCCESS, SearchScope, list, possible};
 use super::points::Points;
 use super::reenact::reenact;
 use super::scripts::Setting;
@@ -189,7 +189,7 @@ impl Gatherer<'_, '_> {
         // first endings that the search finds usually have no siblings, so they fit both.
         let bounds =
             Bounds { requests: MAX_REQUESTS, failures: Some(failures), has_instant_gets: true };
-        let scope = Scope { rule: Rule::Exact, bounds, replies: FEW_REPLIES };
+        let scope = SearchScope { rule: Rule::Exact, bounds, replies: FEW_REPLIES };
         let (mut endings, mut tries) = (Endings::new(&self.points, scope), BTreeMap::new());
         let mut found = self.searches.found();
         while !(self.open_goals().is_empty() && found.contains(&SUCCESS))
@@ -228,7 +228,7 @@ impl Gatherer<'_, '_> {
         loop {
             let watch = &mut |replies| self.searches.watch(replies);
             if let Some(listing) =
-                list(&mut self.points, Scope { rule, bounds, replies }, &found, watch)?
+                list(&mut self.points, SearchScope { rule, bounds, replies }, &found, watch)?
             {
                 self.searches.counts.progress.generated += listing.replies as u64;
                 return Ok((listing, bounds));
@@ -260,7 +260,7 @@ impl Gatherer<'_, '_> {
         rule: Rule,
         goals: &BTreeSet<usize>,
     ) -> Result<BTreeSet<usize>, ApplicationError> {
-        let scope = Scope { rule, bounds: self.widest(MAX_REQUESTS), replies: FEW_REPLIES };
+        let scope = SearchScope { rule, bounds: self.widest(MAX_REQUESTS), replies: FEW_REPLIES };
         possible(&mut self.points, scope, goals, &mut |replies| self.searches.watch(replies))
     }
 

@@ -1,6 +1,6 @@
 //! Runs an application on the ideal store alone, so that tests can compare that store with the nodes.
 
-use super::endings::{FEW_REPLIES, Scope, possible};
+use super::endings::{FEW_REPLIES, SearchScope, possible};
 use super::points::Points;
 use super::{Application, ApplicationError};
 use crate::ideal_store::{Bounds, Rule};
@@ -14,7 +14,7 @@ impl<T: Debug + PartialEq> Application<'_, T> {
         let Application { closures, plan } = self;
         let mut points = Points::new(closures, &plan.setting.stages, true)?;
         let bounds = Bounds { requests: usize::MAX, failures: None, has_instant_gets: false };
-        let scope = Scope { rule: Rule::Exact, bounds, replies: FEW_REPLIES };
+        let scope = SearchScope { rule: Rule::Exact, bounds, replies: FEW_REPLIES };
         possible(&mut points, scope, &(0..plan.conditions.len()).collect(), &mut |_| None)
     }
 }

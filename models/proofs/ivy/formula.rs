@@ -25,7 +25,7 @@ const MAX_SIZE: usize = 100_000;
 
 /// Parses one statement and tracks its variables. A variable name has the same sort (type)
 /// throughout the statement.
-pub(super) struct Scope<'p, 'a> {
+pub(super) struct VariableScope<'p, 'a> {
     tokens: &'p mut Tokens<'a>,
     model: &'p Model,
     variables: Vec<(String, Option<SortId>)>,
@@ -37,11 +37,11 @@ pub(super) struct Scope<'p, 'a> {
     operators: usize,
 }
 
-impl<'p, 'a> Scope<'p, 'a> {
+impl<'p, 'a> VariableScope<'p, 'a> {
     pub(super) fn new(tokens: &'p mut Tokens<'a>, model: &'p Model, given: &[Variable]) -> Self {
         let variables = given.iter().map(|it| (it.name.clone(), Some(it.sort))).collect();
         let bound = (0..given.len()).collect();
-        Scope { tokens, model, variables, bound, free: Vec::new(), depth: 0, operators: 0 }
+        VariableScope { tokens, model, variables, bound, free: Vec::new(), depth: 0, operators: 0 }
     }
 
     /// Parses a formula, and wraps it in a `forall` for each of its free variables.

@@ -1,6 +1,6 @@
 //! Parses the declarations of a model. A name must be declared before it is used.
 
-use super::formula::Scope;
+use super::formula::VariableScope;
 use super::tokens::{Parsed, Tokens, is_capital};
 use super::{
     Action, Claim, Guard, MAX_ARITY, Model, SortId, Symbol, SymbolId, SyntaxError, Variable,
@@ -247,7 +247,7 @@ impl<'a> Parser<'a> {
         Ok(action)
     }
 
-    fn scope(&mut self, parameters: &[Variable]) -> Scope<'_, 'a> {
-        Scope::new(&mut self.tokens, &self.model, parameters)
+    fn scope(&mut self, parameters: &[Variable]) -> VariableScope<'_, 'a> {
+        VariableScope::new(&mut self.tokens, &self.model, parameters)
     }
 }
