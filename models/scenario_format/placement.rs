@@ -1,6 +1,7 @@
 //! The weights and zones of the nodes in a scenario.
 
 use super::limits::between;
+use super::print::quoted;
 use super::{MAX_KEY_CHARS, Problem, ScenarioError, table::Table};
 use std::fmt::Write;
 
@@ -61,8 +62,8 @@ impl Placement {
             lines.push((format!("weights = {:?}", self.weights), "of n0, n1, ..."));
         }
         if !self.zones.is_empty() {
-            lines
-                .push((format!("zones = {:?}", self.zones), "of n0, n1, ...: what fails together"));
+            let zones = Vec::from_iter(self.zones.iter().map(|zone| quoted(zone))).join(", ");
+            lines.push((format!("zones = [{zones}]"), "of n0, n1, ...: what fails together"));
         }
         lines
     }

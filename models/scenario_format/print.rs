@@ -263,7 +263,7 @@ fn line(text: impl Into<String>, comment: &str) -> Line {
 }
 
 /// A TOML string. A text with line breaks becomes a multi-line string.
-fn quoted(text: &str) -> String {
+pub(super) fn quoted(text: &str) -> String {
     let multiline = text.contains('\n');
     let mut quoted = String::from(if multiline { "\"\"\"\n" } else { "\"" });
     for c in text.chars() {

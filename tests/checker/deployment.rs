@@ -91,3 +91,14 @@ fn a_zone_may_have_a_number_or_any_letters_as_its_name() {
         assert_eq!(exit, Some(code), "{zones} {down}: {output}{errors}");
     }
 }
+
+/// The name of this zone has a combining mark, which Rust's `{:?}` escapes in a form that TOML lacks.
+#[test]
+fn a_printed_scenario_with_zones_in_any_script_can_be_read_again() {
+    let text = "format = 1\nclient = [{ steps = ['put k'] }]\n\
+                cluster = { nodes = 3, n = 3, r = 2, w = 2, zones = ['मुंबई', 'b', 'c'] }";
+    let print = |text: &str| finish(command("check --print").arg(file("zone-marks.toml", text)));
+    let (_, printed, errors) = print(text);
+    assert!(printed.contains("मुंबई"), "{printed}{errors}");
+    assert_eq!(print(&printed), (Some(0), printed.clone(), String::new()));
+}
