@@ -39,7 +39,11 @@ impl Mistake {
             .filter(|&(k, n)| (1..=n).contains(&k))
             .expect("SHARE must be K/N, with K from 1 to N");
         number % shares == share % shares
-            && wanted.split(',').any(|it| self.name.contains(it) || self.mechanism.contains(it))
+            && wanted.split(',').any(|it| {
+                self.name.contains(it)
+                    || self.mechanism.contains(it)
+                    || format!("{:?}", self.caught_by) == it
+            })
     }
 
     /// Returns the folders and files in which this mistake may be planted.
