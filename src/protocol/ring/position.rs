@@ -18,7 +18,10 @@ impl Position {
     /// The text is unambiguous even if the name contains a colon, because the index never contains
     /// one.
     pub(super) fn of_token(name: &str, index: u32) -> Position {
-        Position::of(alloc::format!("{name}:{index}").as_bytes())
+        // A large ring has a million tokens, so this function does not allocate the text.
+        let hasher = Md5::new_with_prefix(name).chain_update(":");
+        let digest = hasher.chain_update(itoa::Buffer::new().format(index)).finalize();
+        Position(u128::from_be_bytes(digest.into()))
     }
 }
 
