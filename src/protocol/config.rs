@@ -86,7 +86,9 @@ impl Config {
         Config { policy, ..self }
     }
 
-    /// Makes the nodes run `protocol`. A variant's name becomes part of the cluster's identity.
+    /// Makes the nodes run `protocol`. If that is a user's variant of the protocol, the variant's
+    /// name becomes part of the cluster's identity, so its nodes refuse nodes that run another
+    /// protocol.
     #[must_use]
     pub fn running(mut self, protocol: &Protocol) -> Config {
         if let Some((name, old)) = protocol.name().zip(self.founding.as_ref()) {
@@ -97,7 +99,8 @@ impl Config {
     }
 
     /// Like [`Config::running`], but does not add the variant's name to the cluster's identity. The
-    /// checker needs this to compare the disks of a variant with those of the shipped protocol.
+    /// model checker needs this to compare the disks of nodes that run a user's variant with those
+    /// of nodes that run the unmodified protocol.
     #[must_use]
     pub fn modelling(self, protocol: &Protocol) -> Config {
         Config { protocol: protocol.clone(), ..self }

@@ -19,8 +19,9 @@ pub const MAX_OBJECT_BYTES: usize = 4 * 1024 * 1024;
 ///
 /// The limit guards against forged contexts, so normal use must stay far below it. Each node adds
 /// one actor to a key that it writes. It adds another after each lost disk, each crash, and each
-/// start for which a neighbour does not vouch (`node/rollback.rs`). The limit cannot be raised
-/// freely, because the largest object must still fit into one frame.
+/// restart at which a neighbour cannot confirm that the node's disk is not an old backup
+/// (`node/rollback.rs`). The limit cannot be raised freely, because the largest object must still
+/// fit into one frame.
 pub const MAX_CONTEXT_ACTORS: usize = 4096;
 
 /// The maximum number of requests that a node coordinates or forwards at the same time. Further

@@ -40,8 +40,8 @@ const _: () = assert!(Policy::WRONG.len() <= 128, "a `Policy` has one bit for ea
 pub struct Policy(u128);
 
 impl Policy {
-    /// Decisions that the core no longer has, with the names of their choices. Stored scenarios and
-    /// journals name them, so [`Policy::choose`] accepts these choices and ignores them.
+    /// Decisions that have no effect on the core, with the names of their choices. Stored scenarios
+    /// and journals name them, so [`Policy::choose`] accepts these choices and ignores them.
     pub const RETIRED: &'static [(&'static str, &'static [&'static str])] = &[
         ("fetched-keys", &["gained", "all"]),
         ("ended-cleanup", &["recorded", "repeated"]),
@@ -324,14 +324,16 @@ decisions! {
     // level ALL can then lose to an older write.
     "stamp": "raised", StampAsGiven = "as-given";
 
-    // Canaries: each of these wrong choices makes some test fail, which shows that the test can
-    // fail. The museum has no exhibit for them. An audit also selects them for the journals of
-    // versions that had no such decision (`LATER_DECISIONS` in the journal's `format.rs`).
+    // Canaries: each of the wrong choices below makes some test fail, which shows that the test can
+    // fail. They are not listed in the museum of known bugs. Some of them are also how older
+    // releases behave, so `dynamo audit` selects those when it replays the journal of such a
+    // release (`LATER_DECISIONS` in the journal's `format.rs`).
 
-    // Correct: a refill uses large pages, and omits keys that are created after it began. A
-    // pass that removes tombstones omits new keys too.
-    // Canary: pages are small, and both scans include new keys, so they may never
-    // end.
+    // Correct: a node that sends its copies to another owner (a refill) uses large pages, and omits
+    // keys that are created after the refill began. The scan for removable tombstones omits new
+    // keys too.
+    // Canary: pages are small, and both scans include new keys. The scans may then never end while
+    // clients keep adding keys.
     "new-keys": "omitted", ChasesNewKeys = "chased";
 
     // Correct: a node resends its rollback counter to a neighbour that refills after a disk
@@ -341,17 +343,19 @@ decisions! {
     // check. The restored node then reuses dots and loses a write.
     "forgotten-counter": "repeated", ForgottenCounterVouches = "vouches";
 
-    // Correct: while data moves, a suspected owner gets a fallback that has no other role in
-    // the put. If there is none and the owner is declared down, a node that gains the key
-    // counts for it in the old layout's quorum.
-    // Canary: the owner has no fallback if that node is also an owner in the next
-    // layout, and a sloppy put fails. A put also fails if the cleanup moves its hint while it
-    // is open.
+    // Correct: while data moves, a suspected owner gets a fallback that has no other role in the
+    // put. If there is none and the owner is declared down, a node that gains the key counts for
+    // that owner in the old layout's quorum.
+    // Canary: a suspected owner is left without a fallback if its usual fallback is an owner in the
+    // other layout, and a sloppy put then fails. Also, the cleanup after the change may move a hint
+    // that the coordinator of an open put still needs, and that put then fails.
     "moving-fallback": "replaced", MovingFallbackDropped = "dropped";
 
-    // Correct: a node vouches only for a rollback counter that it has received since its start.
-    // Canary: the node also vouches for a counter from its disk, so a neighbour's equally old
-    // backup passes the rollback check. That neighbour then reuses dots and loses a write.
+    // Correct: a node confirms that a neighbour's disk is current (vouches for it) only if the node
+    // has received the neighbour's rollback counter since its own start.
+    // Canary: the node also relies on a counter from its own disk. If both nodes are restored from
+    // backups of the same moment, the neighbour's backup passes the rollback check. That neighbour
+    // then reuses dots and loses a write.
     "restored-counters": "reset", RestoredCountersVouch = "kept";
 
     // Correct: during a layout change, a request prefers fallbacks that own the key in neither
@@ -366,9 +370,10 @@ decisions! {
     // also lets the checker test the other conditions of that check.
     "unclean-stop": "doubted", UncleanStopTrusted = "trusted";
 
-    // Correct: while data moves, only an owner in the layout that gets read coordinates a put.
-    // Canary: an owner in either layout does. A replica that loses its disk then refills without
-    // asking the coordinator, and a strict get misses the put.
+    // Correct: while data moves, only an owner in the layout that serves reads coordinates a put.
+    // Canary: an owner in either layout coordinates. A replica that acknowledges the put and then
+    // loses its disk may fetch its data again without asking the coordinator. The replica then
+    // lacks the put, and a strict get misses it.
     "moving-coordinator": "read-owner", AnyOwnerCoordinates = "any-owner";
 
     // Correct: a node that does not own a key refuses a put that was forwarded under an earlier

@@ -1,5 +1,6 @@
-//! Replaces the ids of nodes and sessions in any value, so that a trace can show the numbers that
-//! its user knows.
+//! Replaces the ids of nodes and client sessions in any serializable value. The model checker uses
+//! this to print a trace with the node and client numbers that its user knows, in place of the ids
+//! that the nodes use internally.
 
 use crate::encoding::append;
 use crate::ids::{ClientId, NodeId};
@@ -17,8 +18,9 @@ pub trait Renumbering {
 }
 
 impl dyn Renumbering + '_ {
-    /// Returns `value` with the new numbers. A user's variant can build a value that cannot be
-    /// decoded again, and the result is then `None`.
+    /// Returns a copy of `value` in which each node id and session id is replaced by its number.
+    /// The copy is made by encoding and decoding `value`. Returns `None` if that fails, which can
+    /// happen with a type from a user's variant of the protocol.
     pub fn apply<T: Serialize + DeserializeOwned>(&self, value: &T) -> Option<T> {
         let mut encoder = MappingEncoder { numbering: self, bytes: Vec::new(), next_id: None };
         value.serialize(&mut encoder).ok()?;

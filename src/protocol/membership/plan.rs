@@ -70,9 +70,9 @@ pub enum Command {
 }
 
 impl Command {
-    /// Returns the command that tells `node` to trust its layout, although no member has confirmed
-    /// it. The command must be sent to `node` itself, because it is encoded as `Up` with the
-    /// receiver's own id.
+    /// Returns the command that tells `node` to trust its layout after a disk loss, although no
+    /// member has confirmed that the layout is current. The command must be sent to `node` itself:
+    /// it is encoded as `Up`, which has this meaning only if it names the receiver.
     pub fn confirm(node: NodeId) -> Command {
         Command::Up(node)
     }

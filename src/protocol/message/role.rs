@@ -25,13 +25,15 @@ pub enum Role {
     Acknowledgement(RequestId),
     /// Brings a replica up to date on one key, for read repair or anti-entropy.
     Repair,
-    /// Moves objects to their owner: a hint, or a page of a refill.
+    /// Moves objects to their owner: a hint, or a page of the copies that a node fetches after a
+    /// lost disk or a layout change (a refill).
     Transfer,
     /// Other background work on stored data, which carries keys or hashes but no objects.
     Bookkeeping,
     /// Spreads the cluster's layouts.
     Gossip,
-    /// Exchanges rollback counters, or other facts that do not depend on the stored objects.
+    /// Exchanges facts that do not depend on the stored objects, such as the rollback counters that
+    /// reveal a disk restored from a backup.
     Notice,
 }
 
@@ -50,8 +52,8 @@ impl Role {
         }
     }
 
-    /// Whether the message answers a message of a client's request. An answer has no effect if its
-    /// request has already finished.
+    /// Whether the message answers another node's message that was sent on behalf of a client's
+    /// request. An answer has no effect if that request has already finished.
     #[inline]
     pub fn is_answer(self) -> bool {
         match self {

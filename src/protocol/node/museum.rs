@@ -31,8 +31,9 @@ pub(super) fn hand_over_request(base: &mut Base, request: &Request) {
     }
 }
 
-/// Re-creates a wrong choice of fallbacks: simply the next healthy nodes of `list`.
-/// Returns `None` if that bug is not enabled, and the caller then applies the current rule.
+/// Re-creates a bug in the choice of fallbacks: takes the next healthy nodes of `list`, even if
+/// they are still fetching the key in a layout change. Returns `None` if that bug is not enabled,
+/// and the caller then chooses the fallbacks correctly.
 pub(super) fn fallbacks_in_ring_order(
     base: &Base,
     list: PreferenceList<'_>,

@@ -37,9 +37,10 @@
 //! once.
 //!
 //! A node with a new disk continues its counters above the values that its current neighbours
-//! report. Other nodes may still store higher counters from the lost disk. So a node that becomes
-//! its neighbour again resets the stored counter. Like a new neighbour, it then cannot recognise a
-//! backup until the counters are raised again.
+//! report. Former neighbours may still store higher counters from the lost disk, which would make
+//! the new disk look old. So a node resets the counter that it stores for a peer whenever that peer
+//! becomes its neighbour again. It then cannot recognise a backup of the peer's disk until the peer
+//! raises its counters.
 //!
 //! A neighbour with a new or restored disk has forgotten the counter, so the node resends the
 //! counter with each page of that neighbour's refill.
@@ -65,8 +66,8 @@ use serde::{Deserialize, Serialize};
 /// is an old backup.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct Check {
-    /// A random incarnation that identifies this check. The node switches to it unless the check
-    /// shows that the disk is current.
+    /// A random incarnation that identifies this check. It also becomes the node's new incarnation,
+    /// unless the check shows that the disk is current.
     life: Incarnation,
     /// The highest id that a client session could have had when the node started.
     latest: ClientId,
@@ -194,7 +195,9 @@ impl Node {
         };
         check.silent.remove(&from);
         let sent = number(&self.base, &RecordKey::MarkFor(from));
-        // A neighbour that does not vouch reports a lower counter than it has stored, or 0.
+        // A neighbour *vouches* that this disk is current by reporting exactly the counter that
+        // this node last sent. A neighbour that cannot be sure, for example because it has
+        // restarted since, reports less than it has stored, or 0 (`witness.rs`).
         let is_vouched_for =
             (known == sent && sent > 0) || self.base.policy().has(Wrong::ForgottenCounterVouches);
         if known > sent {
@@ -369,14 +372,15 @@ pub(super) fn number(base: &Base, name: &RecordKey) -> u64 {
 const ANY: u64 = u64::MAX;
 
 /// A node with a new or restored disk sets its rollback counter this much higher than the one that
-/// a neighbour reports. A
-/// higher counter from the lost disk may still be in flight to that neighbour, and must not make
-/// the new disk look like a backup. In normal use, a counter grows by less than this in six hours.
+/// a neighbour reports. A higher counter from the lost disk may still be in flight to that
+/// neighbour, and must not make the new disk look like a backup. In normal use, a counter grows by
+/// less than this in six hours.
 const UNHEARD_RAISES: u64 = 1 << 20;
 
-/// The amount by which a rollback counter rises. A neighbour that does not vouch reports one less
-/// than it has stored, and that must still be more than the counter of any older disk. With a
-/// rise of 1, the report would equal the previous counter.
+/// The amount by which a rollback counter rises. A neighbour that cannot confirm that a disk is
+/// current reports one less than the counter that it has stored (`witness.rs`). That report must
+/// still exceed the counter on any older disk, or the older disk would not be detected. With a rise
+/// of 1, the report would equal the previous counter.
 const RAISE: u64 = 2;
 
 fn expect_any(base: &mut Base, peers: &BTreeSet<NodeId>) {

@@ -21,8 +21,9 @@ use serde::{Deserialize, Serialize};
 /// The rollback counters that this node has received since its start.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct Witness {
-    /// Has an entry for each peer that has sent a new counter. If this node has vouched for that
-    /// counter, the value is the random id of the peer's check of its disk (`life` in `AskMark`).
+    /// Has an entry for each peer that has sent a new counter. The value is `None` until the peer
+    /// restarts and asks whether its disk is current. It then holds the random id of that rollback
+    /// check (`life` in `AskMark`), because this node vouches for a counter in only one check.
     pub(super) vouched_in: BTreeMap<NodeId, Option<Incarnation>>,
 }
 
@@ -38,8 +39,9 @@ impl Witness {
         }
     }
 
-    /// Answers the rollback check `life` of the peer `from`, with the highest rollback counter that
-    /// this node has received from that peer.
+    /// Answers the peer `from`, which asks whether its disk is an old backup. `life` is the id of
+    /// that rollback check. The answer has the highest rollback counter that this node has stored
+    /// for the peer, or a lower number if this node cannot confirm that the disk is current.
     pub(super) fn answer(
         &mut self,
         base: &mut Base,
@@ -56,11 +58,12 @@ impl Witness {
         base.send(from, AnyLayout::KnownMark { life, mark });
     }
 
-    /// Returns whether this node vouches for the counter of `peer` in the rollback check `life`.
+    /// Returns whether this node vouches for the counter of `peer`, that is, confirms that a disk
+    /// with this counter is current. `life` identifies the rollback check of one start of the peer.
     ///
-    /// A counter is good for only one start of the peer. After that start the peer issues dots, and
-    /// its next counter may be lost on the way. A second start with the same counter can therefore
-    /// be on a copy of the disk that lacks these dots.
+    /// This node vouches for a counter at only one start. After that start the peer issues new
+    /// write ids (dots), and the message with its next counter may be lost. A second start with the
+    /// same counter can therefore be on a copy of the disk that lacks these dots.
     fn vouch(&mut self, peer: NodeId, life: Incarnation) -> bool {
         match self.vouched_in.get_mut(&peer) {
             Some(check) => *check.get_or_insert(life) == life,

@@ -36,12 +36,13 @@ use serde::{Deserialize, Serialize};
 
 /// A variant of the protocol. Each method must depend only on its arguments.
 ///
-/// No method is called while the node is stopped, or while it waits for the result of its check
-/// whether its disk is an old backup.
+/// No method is called while the node is stopped, or while a restarted node waits for its
+/// neighbours to say whether its disk is an old backup.
 #[allow(unused_variables)]
 pub trait Variant: Sized + Send + Sync + 'static {
-    /// Part of the cluster's identity: nodes with different names refuse each other. Put a version
-    /// into the name, and raise it when a message or a record changes.
+    /// The variant's name. It is part of the cluster's identity, so nodes whose variants have
+    /// different names refuse each other. Put a version into the name, and raise the version when a
+    /// message or a record changes.
     const NAME: &'static str;
     /// The variant's own messages. Traces show them with `Debug`.
     type Msg: Debug + Serialize + DeserializeOwned;
@@ -64,12 +65,14 @@ pub trait Variant: Sized + Send + Sync + 'static {
     /// timer instead.
     fn on_start(&self, state: &mut Self::State, out: &mut Out<Self>) {}
 
-    /// Called for each input that the shipped protocol knows.
+    /// Called for each input other than the variant's own messages and timers. By default, it
+    /// passes the input to the unmodified (shipped) protocol.
     fn on_input(&self, state: &mut Self::State, input: Input, out: &mut Out<Self>) {
         out.handle(input);
     }
 
-    /// Called when one of the variant's messages has arrived, and has passed the node's guards.
+    /// Called when one of the variant's messages has arrived, and has passed the checks that the
+    /// node applies to every message, such as whether the sender uses the same layouts.
     fn on_msg(&self, state: &mut Self::State, from: Peer, msg: Self::Msg, out: &mut Out<Self>) {}
 
     /// Called when one of the variant's timers fires.

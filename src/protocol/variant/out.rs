@@ -29,7 +29,7 @@ pub struct Out<'a, V: Variant> {
 }
 
 impl<V: Variant> Out<'_, V> {
-    /// The shipped node.
+    /// The node that the variant wraps. It runs the unmodified (shipped) protocol.
     pub fn node(&self) -> &Node {
         self.node
     }
@@ -50,9 +50,10 @@ impl<V: Variant> Out<'_, V> {
     /// Lets the shipped protocol handle `input`. The input may be from this step, or the variant
     /// may have kept it from an earlier step.
     pub fn handle(&mut self, mut input: Input) {
-        // An input of another request was kept from an earlier step, and the node may have used its
-        // epoch since. Two writes would then get the same dot. So derive a new epoch from the
-        // request's id, which is unique.
+        // If `input` belongs to another request than this step does, the variant has kept it from
+        // an earlier step. The node may since have used the fresh epoch that came with `input`. The
+        // epoch is part of a write's unique id (its dot), so two writes could get the same id. To
+        // prevent that, derive a new epoch from the request's id, which is unique.
         if let Some(id) = request_of(&input).filter(|id| self.request != Some(*id))
             && let Input::Client { ambient, .. } | Input::Peer { ambient, .. } = &mut input
         {

@@ -145,9 +145,10 @@ fn dispatch<V: Variant>(code: &V, state: &mut V::State, input: Input, out: &mut 
                 code.on_timeout(state, timer, out);
             }
         }
-        // Give the variant's message to the shipped node first, so that the node's guards apply. If
-        // the message passes them, the node emits the note `Ignored::OfVariant`. Only then does the
-        // variant get the message.
+        // Give the variant's message to the wrapped node first, so that the node applies its usual
+        // checks, such as whether the sender uses the same layouts. The node cannot handle the
+        // message itself, so it emits the note `Ignored::OfVariant` if all checks pass. Only then
+        // does the variant get the message.
         Input::Peer { from, view, ref message, .. } if message.custom().is_some() => {
             let msg = message.of_variant::<V>();
             out.handle(input);

@@ -39,10 +39,10 @@ impl<A: Copy> Sources<A> {
 
     /// Returns the source address for a datagram to `to`. `None` means the node's own address.
     ///
-    /// First forgets the entries of members whose messages the server has dropped for a wrong source
-    /// address. Two members may each have contacted the other at an outdated address. Both then
-    /// answer from these addresses and drop each other's messages, until one sends from its own
-    /// address again.
+    /// This function first forgets the local address that it remembers for each member whose
+    /// messages the server has dropped for a wrong source address. That breaks a deadlock: two
+    /// members may each have contacted the other at an outdated address. Both then answer from
+    /// these addresses and drop each other's messages, until one sends from its own address again.
     pub fn choose(&mut self, to: SocketAddr, server: &mut Server) -> Option<A> {
         for member in server.take_misheard() {
             for map in &mut self.called {

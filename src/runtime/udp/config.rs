@@ -270,7 +270,8 @@ impl NodeConfig {
 
     /// Checks that the settings are valid together. The error says what to change.
     pub fn check(&self) -> Result<()> {
-        // The core stores two of its flags under the highest ids.
+        // The core stores flags on disk in the per-node records of the two highest node ids
+        // (`node/base/flags.rs`), so no real node may have one of these ids.
         let mut ids =
             self.nodes.iter().map(|node| node.id).chain(self.joiner.as_ref().and_then(|it| it.id));
         ensure!(

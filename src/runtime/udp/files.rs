@@ -61,7 +61,8 @@ impl LogFiles {
         let Some((&last, file)) = self.open.last_key_value() else { return Ok(true) };
         let (old, new) = (path(&self.folder, last), self.folder.join("renewed"));
         let length = file.metadata()?.len() as usize;
-        // Keep only a hash of the first read, because the node reserves memory for only one file.
+        // Keep only a hash of the first read. The node sets aside enough memory to hold one log
+        // file, so the bytes of both reads might not fit at once.
         let hasher = RandomState::new();
         let first = hasher.hash_one(self.read_what_is_readable(last, length).0);
         let (bytes, is_whole) = self.read_what_is_readable(last, length);

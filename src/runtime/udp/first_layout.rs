@@ -17,7 +17,8 @@ const FILE: &str = "first-layout";
 /// A layout is saved only if its cluster has at least this many founders.
 const MANY_FOUNDERS: usize = 16;
 
-/// The last layout of this process, with the hash of its inputs.
+/// The result of the latest call of `of` in this process, with the hash of the settings from which
+/// that layout was computed.
 static LAST: Mutex<Option<(u128, Layout)>> = Mutex::new(None);
 
 fn hash_of_inputs(config: &NodeConfig) -> u128 {
@@ -45,7 +46,8 @@ fn read(config: &NodeConfig) -> Option<(u128, Layout)> {
         .then(|| postcard::from_bytes(content).ok())?
 }
 
-/// Saves the layout of a large cluster in the data folder, unless it is there.
+/// Saves the first layout of a large cluster in the data folder, unless the folder already holds a
+/// layout that was computed from the same settings.
 pub(super) fn keep(config: &NodeConfig) {
     let inputs = hash_of_inputs(config);
     if config.nodes.len() < MANY_FOUNDERS || read(config).is_some_and(|(known, _)| known == inputs)

@@ -18,8 +18,9 @@ impl LostDisk {
         LostDisk { folder: folder.into(), is_set: folder.join(FILE).exists() }
     }
 
-    /// Creates or removes the file. Call this before the commit that begins the refill. After a
-    /// crash, the node could otherwise finish that refill without the flag.
+    /// Creates or removes the file that records a lost disk. Call this before each commit of the
+    /// store. If the commit that starts fetching the lost data (the refill) came first, a crash
+    /// between the two would leave a node that finishes the refill and never reports the loss.
     pub(crate) fn keep(&mut self, is_set: bool) -> Result<()> {
         if is_set == self.is_set {
             return Ok(());

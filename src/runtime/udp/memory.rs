@@ -63,8 +63,8 @@ impl Headroom {
     /// Returns the next state of a node that uses `used` bytes, and can get `left` bytes more.
     fn after(self, left: u64, used: u64) -> Headroom {
         let reserve = reserve(used);
-        // A node needs a margin to accept new keys again. Otherwise each freed buffer would change
-        // the state.
+        // A node that refuses new keys accepts them again only when it has a margin above the
+        // reserve. Otherwise each buffer that is freed or allocated could flip the state.
         let margin = if self == Headroom::AllWrites { 0 } else { reserve / 4 };
         if left < reserve / 2 {
             Headroom::NoWrites

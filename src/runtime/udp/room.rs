@@ -6,7 +6,8 @@
 //! core handles a delete, the disk reports that it has room. The checked model includes this case,
 //! because its disks can become full or free between any two steps.
 //!
-//! To the core, a node that is short of **memory** has a full disk too (`memory.rs`).
+//! When the node is short of **memory**, the store also tells the core that the disk is full, so
+//! that the core refuses writes in the same way (`memory.rs`).
 
 use crate::files::LogFiles;
 use crate::memory::Headroom;
@@ -54,8 +55,9 @@ impl Room {
         self.kept_mib = KEPT_FROM_DELETES_MIB.min(mib.div_ceil(2));
     }
 
-    /// Notes which reserves `input` may use, before the core handles it. `is_stored` says whether
-    /// the node already has a copy of a key.
+    /// Decides whether `input` may write even if disk space or memory is short. A delete may use
+    /// the disk's reserve, and a write to a stored key may use part of the memory's reserve. Call
+    /// this before the core handles `input`. `is_stored` says whether the node has a copy of a key.
     pub(super) fn begins(&mut self, input: &Input, is_stored: impl Fn(&Key) -> bool) {
         self.is_deleting = self.is_full && self.has_room_for_deletes && only_deletes(input);
         self.fits_memory = self.memory.allows(input, is_stored);

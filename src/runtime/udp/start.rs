@@ -104,7 +104,8 @@ fn attempt(
         !bootstrap || (is_empty && !disk.is_older),
         "the data folder {folder} holds a node already; start without --bootstrap"
     );
-    // An empty store is a lost disk and not a backup, whatever the watermark says.
+    // Treat an empty store as a lost disk and not as a backup, even if the watermark file shows
+    // that the store lacks acknowledged commits (`is_older`).
     disk.is_older &= !is_empty;
     let start = match (is_empty, disk.is_older) {
         _ if bootstrap => Start::Bootstrap { incarnation },

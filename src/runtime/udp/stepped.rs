@@ -70,9 +70,11 @@ impl Stepped {
     pub fn take(&mut self, step: Step) -> Result<()> {
         match step {
             Step::Receive(ambient) => {
-                // `ambient` stays set after this step, because it also tells the server that it
-                // replays a trace. Otherwise a timer that forwards a put would first ping the peer
-                // for its alias, which the model never does.
+                // `ambient` stays set after this step, because the server takes a set `ambient` to
+                // mean that it replays a trace. Outside a replay, the server pings a peer for its
+                // alias (a second id, to which puts are addressed) before it forwards a put. The
+                // model has no such ping, so a later timer step that forwards a put must not send
+                // one.
                 self.0.server.ambient = Some(ambient);
                 let inputs = self.0.server.inputs();
                 // Receive until the core has handled an input. A large message takes many

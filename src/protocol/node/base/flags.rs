@@ -1,9 +1,9 @@
 //! The flags that a node keeps on its disk. `recovery.rs` describes how they restrict the node.
 //!
-//! On disk, each flag borrows the record of a rollback counter (*mark*) that no real counter needs.
-//! That is the node's counter for itself, or the counter for one of the two highest node ids, which
-//! a configuration file must not use. Do not store new kinds of data in this way: add a variant to
-//! [`RecordKey`] instead.
+//! Flags have no record type of their own. Each flag is stored as if it were a rollback counter (a
+//! *mark*, see `rollback.rs`), under a node id for which no real counter exists. That is either
+//! this node's own id, or one of the two highest ids, which a configuration file must not use. Do
+//! not store new kinds of data in this way: add a variant to [`RecordKey`] instead.
 
 use super::Base;
 use crate::ids::NodeId;
@@ -23,7 +23,8 @@ pub enum Flag {
     /// The flag stays set whatever the setting is now (`reaped.rs`).
     Reaped,
     /// The node has stopped cleanly, and has not started since. A snapshot of a running node's disk
-    /// lacks this flag (`rollback.rs`).
+    /// lacks this flag. So a node that restarts without the flag assumes that its disk may be such
+    /// a snapshot, and may lack writes (`rollback.rs`).
     Stopped,
 }
 

@@ -172,7 +172,8 @@ proptest! {
         let durability = DurabilityMode::Durable;
         let settings = Settings { durability, reap: false, ..setup.settings };
         let mut host = Setup { settings, ..setup }.node(id);
-        // A node also remembers which rollback counters it has received, so leave these out.
+        // Leave out the messages that carry a rollback counter. A node remembers in memory that it
+        // has received one, so it would differ from a node that has just restarted.
         let is_counter = |input: &Input| {
             matches!(input, Input::Peer { message: Message::AnyLayout(AnyLayout::Marked { .. }), .. })
         };

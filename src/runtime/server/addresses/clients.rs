@@ -19,9 +19,9 @@ impl AddressBook {
         }
         for (node, entry) in self.entries.iter().filter(|it| it.1.is_member && *it.0 != self.me) {
             let address = match entry.heard {
-                // In a cluster that was restored on other machines, the layouts point to the original
-                // cluster, and the configuration file may do so too. Only a message shows where a
-                // member of this cluster is.
+                // This cluster may have been restored from backups on other machines. Its layouts
+                // then have the addresses of the original cluster, and the configuration file may
+                // too. So give clients only an address from which the member's messages have come.
                 heard if !are_ours.present => Some(heard.unwrap_or(NOWHERE)),
                 _ if has_foreign_layout => Some(self.without_next_layout(entry)),
                 Some(heard) => instead_of_listed(entry, heard),
@@ -34,9 +34,10 @@ impl AddressBook {
         moved
     }
 
-    /// Returns the address that clients get for a member if the present layout belongs to this
-    /// cluster, but the next layout may not (`are_ours`). That is the address from which the
-    /// member's messages come, or else an address to which this node sends them.
+    /// Returns the address that clients get for a member if the next layout cannot be trusted. The
+    /// next layout may have the addresses of the original cluster from which this one was restored
+    /// (`are_ours`). The result is the address from which the member's messages come, or else an
+    /// address to which this node sends the member's messages.
     fn without_next_layout(&self, entry: &Entry) -> SocketAddr {
         entry.heard.unwrap_or_else(|| self.if_free(entry.called.first().copied()))
     }

@@ -75,8 +75,9 @@ impl Server {
         if is_new && self.endpoint.is_addressed_from(address) { self.endpoint.alias } else { None }
     }
 
-    /// Returns the name that this node puts into its pong: its alias or its id. `nonce` is the
-    /// nonce of the ping, which says whether the sender wants the alias.
+    /// Returns the id that this node puts into its pong. That is its alias if the ping's `nonce`
+    /// asks for the alias, and otherwise its normal id. The alias is a second id to which puts are
+    /// addressed. It changes whenever the node may have forgotten which puts it has applied.
     pub(super) fn name_in_pong(&self, nonce: u64) -> NodeId {
         match self.endpoint.alias {
             Some(alias) if PingFor::of(nonce) == Some(PingFor::Alias) => alias,

@@ -13,10 +13,11 @@
 //! its layout is the present one.
 //!
 //! That assumption is wrong if the *founders*, the members of the first layout, were restored from
-//! early backups beside a cluster that has changed since. To prevent it, such a cluster sends gossip
-//! to its founders in every round, even to founders that have left. The founders assume their layout
-//! only if all of them are unconfirmed. So while one founder is known to have the present layout,
-//! the extra gossip skips the founders that are members and answer.
+//! early backups while the real cluster runs on with a later layout. So a cluster whose layout has
+//! changed sends gossip to its founders in every round, even to founders that have left. Restored
+//! founders assume that their layout is the present one only if all of them are unconfirmed. So
+//! while one founder is known to have the later layout, there is no such danger, and the extra
+//! gossip skips the founders that are still members and answer.
 
 use super::Server;
 use dynamo_protocol::door::Input;
@@ -128,8 +129,9 @@ impl Server {
         self.is_restored || matches!(first, Some((RecordKey::Object(_), _)))
     }
 
-    /// Ends a round in which this node is unconfirmed. After [`QUIET_ROUNDS`] rounds, the node either
-    /// assumes its layout, or tells the operator what it waits for.
+    /// Ends a round in which no member has confirmed this node's layout. After [`QUIET_ROUNDS`]
+    /// rounds, the node either assumes that its layout is the present one and starts to serve, or
+    /// logs a warning that tells the operator what it waits for.
     fn wait_for_confirmation(&mut self) {
         let has_data = self.has_data();
         let Some(known) = self.node.membership() else { return };

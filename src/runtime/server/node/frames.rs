@@ -106,9 +106,10 @@ impl Server {
         let answered = message.request().filter(|_| message.is_answer());
         let is_of_variant = message.custom().is_some();
         self.step_or_delay(address, Input::Peer { from, view, message, ambient });
-        // Stop retransmitting to `from` if the request no longer needs its answer. But if a variant
-        // holds the request open, only an answer of the variant counts. An answer of the shipped
-        // protocol does not show that the variant's message has arrived.
+        // Stop retransmitting to `from` if the request needs no further answer from it. If a user's
+        // variant of the protocol holds the request open, stop only after an answer that the
+        // variant has defined. An ordinary answer does not show that the variant's own message has
+        // arrived.
         if let Some(id) = answered
             && (is_of_variant || !self.node.holds(id))
             && !self.node.needs_answer(id, from)
@@ -160,9 +161,10 @@ impl Server {
                 self.send_to(address, &Frame::Obeyed { nonce, result });
             }
             Frame::SeenWhole { nonce } => {
-                // The sender has found the cluster whole, so clear `has_lost_disk`. But keep the
-                // flag while this node refills or a member is declared down. Either may mean a
-                // newer loss, which happened after the sender looked.
+                // The sender (`dynamo status`) has found that all members are healthy and that
+                // their replicas agree, so clear `has_lost_disk`. But keep the flag while this node
+                // is fetching its data (refilling) or a member is declared down. Either may mean
+                // that another disk was lost after the sender's check.
                 let has_down = self.node.membership().is_some_and(|known| !known.down().is_empty());
                 self.has_lost_disk &= self.node.is_refilling() || has_down;
                 self.send_to(address, &Frame::Obeyed { nonce, result: Ok(()) });

@@ -1,4 +1,4 @@
-//! Notices that the members drop all messages of this process.
+//! Detects the case in which the other members drop every message that this process sends.
 //!
 //! That happens to the old machine of a moved node, and to a second process on a copy of a data
 //! folder: the members know the node at another address. They still answer its pings, which name no
@@ -9,9 +9,10 @@
 //! since its start. It then counts as cut off, and refuses all requests. A node in an ordinary
 //! partition gets no pong, so this rule does not concern it.
 //!
-//! A single member can ignore this node too. The file of a restored copy may still have the address
-//! of a member of the original cluster, which answers pings and drops messages. Clients must not get
-//! that address, or they would write into the original.
+//! A single member can ignore this node too. If this cluster was restored from backups on other
+//! machines, the configuration file may still have the address of a member of the original cluster.
+//! That member answers pings and drops messages. Clients must not get its address, or they would
+//! write into the original cluster.
 
 use super::Server;
 use crate::addresses::NOWHERE;
@@ -20,8 +21,8 @@ use dynamo_protocol::ids::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
-/// The number of pongs without a message after which the node logs a warning. Fewer can be the
-/// result of lost datagrams.
+/// The node warns that the members ignore it once it has received this many pongs and no protocol
+/// message. A smaller number could simply mean that the messages were lost.
 const PONGS_BEFORE_WARNING: u32 = 8;
 
 /// What this process has received from other nodes since its start.
@@ -30,8 +31,8 @@ pub(super) struct Reception {
     has_message: bool,
     /// The number of pongs that have arrived before the first message.
     pongs: u32,
-    /// The neighbours that the core has asked for its rollback counter, and that have sent no
-    /// message since.
+    /// The neighbours that this node has asked whether its disk is an old backup (`AskMark`), and
+    /// that have sent no message since.
     pub(super) asked: BTreeSet<NodeId>,
     /// The nodes of `asked` that have answered a ping.
     running: BTreeSet<NodeId>,
@@ -69,8 +70,8 @@ impl Server {
         Vec::from_iter(moved)
     }
 
-    /// Records a pong from `member`. If this process seems to be ignored, it sends gossip to that
-    /// member. An answer to the gossip would show that the process is not ignored.
+    /// Records a pong from `member`. If the members seem to drop all messages of this process, the
+    /// process also sends gossip to `member`. An answer would show that its messages are accepted.
     pub(super) fn count_pong(&mut self, member: NodeId) {
         if self.reception.asked.contains(&member) {
             self.reception.running.insert(member);

@@ -1,9 +1,13 @@
 //! Makes a restarted node take a later layout before it serves, if a peer has shown it one.
 //!
-//! While the core checks for an old disk, it drops `News`, the message that carries a layout. A node
-//! that was replaced while it was down would then answer gets from its outdated copies. So the server
-//! delays such `News` until the check has ended. It also delays a neighbour's answer to the check if
-//! that answer shows a later layout, until the `News` is there. To the core, these are late messages.
+//! After a restart, the core asks its neighbours whether its disk is an old backup. While it waits
+//! for their answers, it drops `News`, the message that carries a layout. A node that was replaced
+//! while it was down would thus not learn of that, and would answer gets from its outdated copies.
+//! So the server holds back `News` with a later layout until the wait has ended.
+//!
+//! A neighbour's answer could end the wait before any `News` has arrived. So if an answer shows a
+//! later layout, the server holds it back too, until the `News` is there. To the core, all this
+//! looks like network delay.
 
 use super::Server;
 use dynamo_protocol::door::Input;
@@ -44,7 +48,8 @@ impl Server {
             }
             AnyLayout::KnownMark { .. } if missed.news.is_none() => {
                 missed.answers.insert(from, input);
-                // The neighbour answers this gossip with `News`.
+                // Send the neighbour gossip that shows this node's older layout. The neighbour
+                // answers with `News`, which carries the later layout.
                 self.show_view(address);
             }
             _ => self.step(input),

@@ -153,12 +153,14 @@ pub struct Server<S: ?Sized = dyn Store> {
     pub ambient: Option<Ambient>,
     /// Whether the driver injects faults. Reported in status answers.
     pub is_faulty: bool,
-    /// Whether this process has started on a backup or on a repaired store. Such a node may assume
-    /// its layout even if it has no keys (`founders.rs`).
+    /// Whether this process has started on a backup or on a repaired store. If no member can
+    /// confirm its layout, such a node may assume that the layout is current, even if the node
+    /// stores no keys (`founders.rs`).
     pub is_restored: bool,
     /// Whether this node has lost a disk, or has seen a member declared down, since `dynamo status`
-    /// last found the cluster whole. A refill does not bring back the hints of a lost disk, so some
-    /// writes may be on fewer than W nodes. The driver keeps this flag across restarts.
+    /// last found all members healthy and their replicas equal. A node fetches its own keys again
+    /// after a disk loss, but not the hints that it held for others. So some writes may be on fewer
+    /// than W nodes. The driver keeps this flag across restarts.
     pub has_lost_disk: bool,
     /// The random id of the node's store, reported as `STORE_ID` in status answers.
     pub store_id: Option<u64>,
