@@ -36,7 +36,8 @@ impl Assumption {
     }
 }
 
-/// A change to a scenario that a check tries by itself, after its main searches have found no run.
+/// A change to a scenario that a check tries without being asked. The check tries it after the main
+/// searches have found no counterexample for a property, or no example for an outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Variation {
     /// The key lies elsewhere on the ring.
@@ -87,8 +88,8 @@ const NO_LATE_PUT: Assumption = Assumption {
 };
 
 impl Finding {
-    /// Returns the assumptions on which this verdict rests if it has found no run, such as that
-    /// clocks agree.
+    /// Returns the assumptions on which this verdict rests, such as that clocks agree. They matter
+    /// only for a verdict without a counterexample or example, such as "holds".
     pub fn assumptions(&self) -> Vec<Assumption> {
         let scenario = self.space.scenario();
         let mut assumptions = Vec::new();
@@ -101,7 +102,8 @@ impl Finding {
         assumptions
     }
 
-    /// Whether a late put could change this verdict, and no search has ruled that out.
+    /// Whether a late put (one that arrives after its client has given up) could change this
+    /// verdict, and no search with late puts has confirmed the verdict.
     pub(crate) fn is_open_to_late_puts(&self) -> bool {
         !puts_that_may_be_late(self.space.scenario()).is_empty()
             && !self.covered.contains(&Variation::LatePut)
@@ -171,8 +173,9 @@ fn may_matter(scenario: &Scenario, put: (usize, usize)) -> bool {
             }
         }
     }
-    // A late arrival does not matter to an outcome that names no other request. Nor does it matter
-    // if the outcome says that the put is answered as stored, because then its client has waited.
+    // A late put arrives after its client has given up. That does not matter to an outcome that
+    // names no request but this put. Nor does it matter if the outcome says that the put is
+    // answered as stored, because then its client has waited for the answer.
     let names_only_this_put = named_requests == [put];
     let requires_put_stored = outcome.endings.get(&put) == Some(&Ending::Stored);
     !names_only_this_put && !requires_put_stored

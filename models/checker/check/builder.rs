@@ -262,9 +262,10 @@ impl<'a> Check<'a> {
         Check { progress: Box::new(progress), ..self }
     }
 
-    /// Calls `found` with news on a property or goal of your own, while a large scenario is still
-    /// being searched. The news is a verdict, or that the search has [found
-    /// nothing](Finding::cleared) with more late messages than before.
+    /// Calls `found` with early results while a large scenario is still being searched. Only the
+    /// properties that you have added with `always`, `sometimes` or `eventually` get such results.
+    /// A result is a verdict, or says that the search has [found nothing](Finding::cleared) under a
+    /// higher bound on delays (late messages) than before.
     pub fn early_findings(mut self, found: impl FnMut(&Finding) + 'a) -> Self {
         self.early.findings = Some(Box::new(found));
         self
@@ -319,7 +320,8 @@ impl<'a> Check<'a> {
 
         let mut report = query.report(&property_models, &outcome_models)?;
         let mut follow_up = FollowUp { query: &query, progress: &mut self.progress };
-        // These searches check a changed scenario from its start, so they cannot continue a run.
+        // The two follow-up searches below check a changed scenario from its initial state. So skip
+        // them if the check starts at the end of a saved trace (`past`).
         if self.has_variations && query.past.is_none() {
             follow_up.drop_needless_faults(&mut report);
             follow_up.vary(&mut report);
@@ -483,8 +485,10 @@ impl<'a> Check<'a> {
 
     /// Returns a query with the options of this check, and with nothing to search for yet.
     pub(super) fn query<'s>(&self, scenario: &'s Scenario, deadline: Deadline) -> Query<'s> {
-        // No abstraction applies to a variant, so an unlimited search would often not finish. The
-        // check of a variant is therefore quick, unless the user has set a limit.
+        // A variant is a user's changed version of the protocol code. No abstraction applies to a
+        // variant, so an unlimited search would often not finish. The check of a variant therefore
+        // ends after a fixed effort (`is_quick`), unless the user has limited the states or the
+        // time.
         let is_unlimited = self.limits.states.is_none() && self.limits.time.is_none();
         Query {
             takes_shortcuts: self.reductions.is_on(),
@@ -589,10 +593,11 @@ impl<'a> Check<'a> {
         self
     }
 
-    /// Makes the check a test of the protocol code. The check then searches more states of the full model
-    /// before it turns to an abstraction, because an abstraction does not execute the code of repair.
-    /// A small scenario is also checked with a delete in place of its last put. The other variations
-    /// are skipped.
+    /// Makes the check a test of the protocol code. The check then searches more states of the full
+    /// model before it turns to an abstraction (a smaller over-approximation), because an
+    /// abstraction does not execute the code of repair. A small scenario is also checked with a
+    /// delete in place of its last put. The extra searches with other owners of the key, skewed
+    /// clocks, late puts or fewer faults are skipped.
     pub fn testing_the_protocol(mut self) -> Self {
         self.is_test = true;
         self.with_variations(false)

@@ -36,9 +36,11 @@ pub struct Finding {
     /// The searches that have shown that no run meets the goal. Each entry has the index of the
     /// search within the check, and the number of states that it visited.
     pub(crate) deciding: Vec<(usize, u64)>,
-    /// The variation of the scenario to which `trace` belongs, if any.
+    /// Set if `trace` was found in a changed copy of the scenario, such as one with skewed clocks.
+    /// The value names the change.
     pub(crate) variation: Option<Variation>,
-    /// The variations of the scenario in which the goal has no run either.
+    /// The changes to the scenario, such as skewed clocks, under which a further search has shown
+    /// that still no run meets the goal.
     pub(crate) covered: Vec<Variation>,
     /// For an outcome that never happens: answers that do happen, and differ from the outcome only
     /// by further siblings.

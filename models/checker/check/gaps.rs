@@ -156,8 +156,9 @@ impl Report {
         self.named_gaps().into_iter().map(|(behaviour, _setting)| behaviour).collect()
     }
 
-    /// Returns the findings that say that no run meets their goal. A verdict on a user's client
-    /// code is replaced by the findings of other checks on which it rests.
+    /// Returns the findings that say that no run meets their goal, such as "holds". A verdict on a
+    /// condition of a user's client code comes from several other checks. If such a verdict has no
+    /// trace, the list has the findings of those checks (`bases`) in its place.
     pub(crate) fn holding(&self) -> Vec<&Finding> {
         let mut holding = Vec::new();
         for finding in self.asked() {
@@ -188,8 +189,9 @@ impl Report {
         Gap::of(self.model.scenario()).filter(is_open)
     }
 
-    /// Describes what the verdict `finding` leaves out. An outcome has its own list, because its
-    /// models differ. All other verdicts share the list of the report.
+    /// Describes the behaviours of real nodes and the assumptions that the verdict `finding` does
+    /// not cover. A line of `[outcomes]` is searched in its own models, so it gets its own list.
+    /// All other verdicts share the list of the whole report.
     pub(super) fn gaps_of(&self, finding: &Finding) -> Vec<String> {
         let Goal::Outcome(_) = finding.goal else { return self.gaps() };
         let named = named_gaps(finding.space.scenario(), &[finding], &BTreeSet::new());
@@ -235,7 +237,9 @@ fn named_gaps(
 /// Describes the behaviour `gap`, which the scenario leaves out. If extra searches have tried that
 /// behaviour, the text adds the bound on delays that they reached for all verdicts in `holding`.
 fn describe_with_bound(gap: Gap, holding: &[&Finding]) -> String {
-    // Availability gets no extra searches, and would hide the bounds of the other verdicts.
+    // The extra searches with missed heartbeats skip the availability properties, so these have no
+    // bound on delays. Leave them out, or the minimum below would be `None` even if all other
+    // verdicts have a bound.
     let limited = holding
         .iter()
         .filter(|finding| finding.goal.class() != Class::Availability && finding.leaves_open(gap));
@@ -250,7 +254,8 @@ fn describe_with_bound(gap: Gap, holding: &[&Finding]) -> String {
 
 impl Finding {
     /// Returns the behaviours of real nodes, such as missed heartbeats, that this verdict does not
-    /// fully cover if it has found no run.
+    /// fully cover. They matter only for a verdict without a counterexample or example, such as
+    /// "holds".
     pub fn gaps(&self) -> impl Iterator<Item = Gap> {
         Gap::of(self.space.scenario()).filter(|gap| self.leaves_open(*gap))
     }

@@ -35,7 +35,8 @@ pub struct Report {
     /// The number of steps of the protocol code that the searches have compared with the model of
     /// the proofs. It is `None` if there are none, or if the proofs do not apply to this code.
     pub(crate) followed_steps: Option<u64>,
-    /// Whether the check has stopped although the schedule has further searches.
+    /// Whether the check has stopped although it could have searched further, as a quick check does
+    /// after its fixed effort.
     pub(crate) is_paused: bool,
     pub(crate) limits_left: Limits,
     /// The properties that the user has written in Rust.
@@ -244,7 +245,8 @@ impl Report {
         self.pass_of(GoalGroup::Main)
     }
 
-    /// The pass for `linearizable`, whose states include the history of operations.
+    /// Returns the combined result of the searches (the *pass*) for `linearizable`, whose states
+    /// include the history of operations. Returns `None` if that property was not checked.
     pub fn history(&self) -> Option<&Exploration<Action>> {
         self.pass_of(GoalGroup::History)
     }
@@ -253,8 +255,8 @@ impl Report {
         self.passes.iter().find(|(group, _)| *group == wanted).map(|(_, pass)| pass)
     }
 
-    /// Returns the passes that say something about `space`: its own pass if it is the space of an
-    /// outcome, and otherwise all passes.
+    /// Returns the search results (*passes*) that apply to the models in `space`. If these models
+    /// seek one outcome, only the pass for that outcome applies. Otherwise all passes apply.
     pub(crate) fn passes_in(&self, space: &SearchSpace) -> Vec<&Exploration<Action>> {
         match space.sought() {
             Some(outcome) => self.pass_of(GoalGroup::Outcome(outcome)).into_iter().collect(),

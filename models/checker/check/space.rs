@@ -7,7 +7,8 @@ use crate::scenario::Down;
 use crate::scenario::{Scenario, Sought};
 use std::sync::{Arc, OnceLock};
 
-/// The models in which some goals were sought, and the facts that limit all their verdicts.
+/// The models in which a check has searched either for violations of the scenario's properties, or
+/// for one line of `[outcomes]`. The other fields limit every verdict from these models.
 #[derive(Debug)]
 pub(crate) struct SearchSpace {
     /// One model for each placement of the keys on the ring.
@@ -15,8 +16,9 @@ pub(crate) struct SearchSpace {
     /// Whether the check began in the middle of a saved run, and so covers only the continuations
     /// of that run.
     pub(crate) has_past: bool,
-    /// The events that should happen in some run, but for which no run was found. Each comes with
-    /// the choice of down nodes under which it is missing. `searching/follow_ups.rs` sets this.
+    /// The events without which a verdict is vacuously true, such as a fault that the scenario
+    /// allows, and for which no example run was found. Each comes with the set of nodes that were
+    /// down from the start in the search that missed it. `searching/follow_ups.rs` sets this field.
     pub(crate) unmet: OnceLock<Vec<(Down, Unmet)>>,
 }
 

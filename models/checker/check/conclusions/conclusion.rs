@@ -54,7 +54,8 @@ pub struct Conclusion {
     /// Clauses on what the check has not tried, although it could change the verdict: further
     /// nodes or other clients.
     untried: Vec<String>,
-    /// The variation of the scenario to which `run` belongs, if any.
+    /// Set if `run` was found in a changed copy of the scenario, such as one with skewed clocks.
+    /// The value names the change.
     pub variation: Option<Variation>,
     /// A sentence that says which placements of the keys on the ring the verdict covers. `None` if
     /// the verdict covers all of them.
@@ -214,8 +215,9 @@ impl Conclusion {
         if is_property_or_outcome { Some(Explanation::of(run, self.line.as_ref())) } else { None }
     }
 
-    /// The text of [`Conclusion::explanation`], and the variation of the scenario that the run
-    /// needs. `None` if there is nothing to say.
+    /// Returns the text of [`Conclusion::explanation`]. If the run was found in a changed copy of
+    /// the scenario, such as one with skewed clocks, a further sentence names that change. Returns
+    /// `None` if there is no explanation, or if the text is empty.
     pub fn cause(&self) -> Option<String> {
         let mut text = self.explanation()?.text();
         if let (Some(variation), Some(run)) = (self.variation, &self.run) {
@@ -415,7 +417,9 @@ impl Report {
         }
         conclusion.placement = space.placement_caveat();
         conclusion.gaps = self.gaps_of(finding);
-        // An outcome may be impossible only because the clients keep their sessions.
+        // In the model, a client keeps its session, so a node that has lost its record of that
+        // session fails the client's next put. An outcome may be impossible only for that reason,
+        // and then it gets a remark.
         if let Some(answers) = &conclusion.line
             && let Some(remark) = kept_session(space.model(), answers)
         {

@@ -317,7 +317,8 @@ fn clock_rows(scenario: &Scenario) -> Vec<(Label, String)> {
     let mut rows = vec![(Label::Clocks, skews)];
     let cluster = &scenario.cluster;
     if cluster.versioning == Versioning::LastWriterWins {
-        // The unsafe choice for the setting `stamp` is `as-given`, which never raises a timestamp.
+        // `unsafe_choices` lists the setting `stamp` only if its value is `as-given`. With that
+        // value, a coordinator takes the timestamp from its clock and never raises it.
         let is_as_given = cluster.policy.unsafe_choices().any(|(setting, _)| setting == "stamp");
         let stamps = if is_as_given { GIVEN_STAMPS } else { RAISED_STAMPS };
         rows.push((Label::Stamps, stamps.into()));

@@ -96,8 +96,8 @@ impl Task {
         largest
     }
 
-    /// Returns the searches that have *cleared* `goal`: each has examined all its runs for that
-    /// goal.
+    /// Returns the searches that have *cleared* `goal`. Such a search has visited all runs in its
+    /// set, and none of them meets the goal, except those that the search has recorded.
     pub(super) fn searches_that_cleared(&self, goal: Goal) -> impl Iterator<Item = Search> {
         let records = self.records.iter().filter(move |record| record.cleared.contains(&goal));
         records.map(|record| record.plan.search)

@@ -81,10 +81,12 @@ pub(crate) fn samples(task: &Task, goal: Goal) -> Option<Plan> {
     selected.or(walks)
 }
 
-/// Whether the searches that a "holds" requires include `plan`, so that skipping `plan` would miss
-/// no violation. That is true if `plan` adds no missed heartbeats, or if `goal` needs none. It is
-/// also true if the next gap search (a required search with missed heartbeats) of the same kind has
-/// at least the budget of states of `plan`.
+/// Whether the optional search `plan` can be skipped without missing a violation, because the
+/// searches that a "holds" requires visit its runs too. That is true if `plan` adds no missed
+/// heartbeats, or if `goal` needs no search with missed heartbeats. Otherwise the next gap search
+/// (a search with missed heartbeats that precedes a "holds") must have at least the budget of
+/// states of `plan`. That gap search is a bounded one if `plan` has a bound on delays, and else a
+/// sampling one.
 pub(crate) fn includes(task: &Task, goal: Goal, plan: Plan) -> bool {
     let goes_beyond_scenario = plan.search.adds_heartbeats() && task.needs_heartbeats(goal);
     if !goes_beyond_scenario {

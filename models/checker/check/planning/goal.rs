@@ -29,8 +29,8 @@ pub(crate) enum Goal {
 
 impl Goal {
     /// Returns the goal's *flag*: the property that the model notes as violated in a state that
-    /// meets this goal. An outcome
-    /// borrows `linearizable` (see [`Scenario::seeking`]).
+    /// meets this goal. An outcome is not a property, so a model that seeks an outcome notes
+    /// `linearizable` as violated when the outcome happens (see [`Scenario::seeking`]).
     ///
     /// Panics for a user's property and for an example, which the cluster model does not evaluate.
     pub(crate) fn flag(self) -> Property {
@@ -68,7 +68,8 @@ impl Goal {
         matches!(self, Goal::Outcome(_) | Goal::Example(_) | Goal::User { is_wanted: true, .. })
     }
 
-    /// Returns the status of this goal if a run meets it (`has_run`), or if certainly none does.
+    /// Returns the status of this goal once it is decided. `has_run` is true if some run meets the
+    /// goal, and false if the check has shown that none does.
     pub(crate) fn status(self, has_run: bool) -> Status {
         match (self.wants_run(), has_run) {
             (true, true) => Status::Reached,

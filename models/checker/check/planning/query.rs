@@ -108,8 +108,9 @@ pub(crate) struct Query<'a> {
     pub(crate) takes_shortcuts: bool,
     /// Whether the check stops after a fixed amount of work (`--quick`).
     pub(crate) is_quick: bool,
-    /// Whether the caller reports a "holds" without the list of behaviours that it does not cover.
-    /// Optional searches that only shorten that list are then skipped.
+    /// Whether the caller omits the list of behaviours that a "holds" does not cover, such as
+    /// missed heartbeats. The check then skips the optional searches that would only shorten that
+    /// list.
     pub(crate) is_brief: bool,
     /// Whether the bounded searches with missed heartbeats also let a restarted node check its
     /// disk. A counterexample that they find then belongs to a slightly different model.

@@ -22,7 +22,9 @@ pub(crate) enum Search {
     Coarse(RealPuts),
     /// The usual abstraction, which replaces background repair by merges of replicas at any time.
     Abstraction,
-    /// All runs of the actors, and those in which a background message arrives many times.
+    /// All runs of the Stateright actors, and also those in which a background message (one that
+    /// belongs to no client request) arrives many times. Some of these runs are impossible in the
+    /// scenario.
     Repeating,
     /// The real runs that use the same contact nodes and faults as a [`Candidate`] (an
     /// abstraction's counterexample, which may be impossible). The parameters are its property and
@@ -31,8 +33,8 @@ pub(crate) enum Search {
     /// Random walks through real runs that resemble a [`Candidate`] (an abstraction's
     /// counterexample, which may be impossible). The parameters are its property and its faults.
     CandidateWalks(Property, Option<FaultCounts>),
-    /// All runs with at most this many delays. A delay is a late message, or background work out of
-    /// turn.
+    /// All runs with at most this many delays. A delay is one deviation from the default order of
+    /// events, such as a late message, or background work that starts before its turn.
     Delays(u8),
     /// Like `Delays`, but nodes also notice a silent peer by its missed heartbeats.
     Heartbeats(u8),
@@ -47,7 +49,8 @@ pub(crate) enum Search {
     LastPutWalks,
     /// The runs in which one message at a time is late. They can show a cycle that never converges.
     Livelocks,
-    /// The runs in which gossip comes in any order, for a race between two operators.
+    /// The runs in which background work, such as gossip, starts in any order. They can show a race
+    /// between the layout changes that two operators propose.
     Races,
     /// No new runs: this search replays the runs that were found for other goals.
     OtherRuns,

@@ -171,9 +171,10 @@ impl RowInput<'_> {
         if is_pending(Search::Abstraction) { Some(Search::Abstraction) } else { None }
     }
 
-    /// Whether the search with repeating background messages can decide `goal`, and is worth a try.
+    /// Whether the search `repeating` can decide `goal`, and is worth a try. In that search, each
+    /// background message (one that belongs to no client request) may arrive any number of times.
     /// It is worth a try if anti-entropy is on and no abstraction applies. No abstraction applies
-    /// to the actors, to a user's property or to a variant.
+    /// to the Stateright actors, to a user's property, or to a user's variant of the protocol.
     pub(super) fn may_repeat(&self, goal: Goal) -> bool {
         let RowInput { query, task, .. } = *self;
         let property = match goal {

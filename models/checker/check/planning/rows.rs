@@ -24,7 +24,8 @@ use crate::scenario::MAX_BUDGET;
 /// The function `shortest` starts a search only if the known counterexample is at most this many
 /// steps longer than the depth that the search of the full model has reached.
 const SHORTEST_LEVELS: usize = 5;
-/// A short try of the full model gets the budget of the row `first` divided by this number.
+/// The function `first` makes the first attempt on the full model. It divides its budget of states
+/// by this number if a cheaper search may still decide the goal.
 const SHORT_TRY_SHARE: u64 = 8;
 /// In `first_walks`, the placements of the keys share one budget of steps. Each placement gets at
 /// least this many steps, which is about ten random walks.
@@ -33,12 +34,15 @@ const LEAST_STEPS: u64 = 500;
 /// a time) gets in the first, short round of a check. That abstraction finds most of its
 /// counterexamples within this many states.
 const COARSE_STATES: u64 = 4_000;
-/// The search `small-change` precedes the others in a cluster of at least this many nodes.
+/// The search `small-change` tries only the runs of a layout change with at most one delay and no
+/// faults. It is used only in a cluster of at least this many nodes.
 const SMALL_CHANGE_NODES: u8 = 4;
-/// The budget of states for the first search of the full model on the actors. README's scenario
-/// without a fault fits into it.
+/// The budget of states for the first search of the full model on the Stateright actors. The
+/// scenario `two-writers`, which the project's README checks without a fault, fits into this
+/// budget.
 const FIRST_ACTOR_STATES: u64 = 64_000;
-/// The search `small-change` needs up to this many states on six nodes.
+/// The budget of states for the search `small-change`, which tries the runs of a layout change with
+/// at most one delay and no faults. That search needs up to this many states on six nodes.
 const SMALL_CHANGE_STATES: u64 = 500_000;
 /// The most states for an exhaustive search that tries to confirm an abstraction's counterexample
 /// with a real run.
@@ -96,7 +100,9 @@ pub(super) fn first(input: &RowInput<'_>) -> Option<Plan> {
     if matches!(input.mode, Mode::Saved | Mode::Unreduced) {
         return input.plan(Search::Full, budget);
     }
-    // Stay below the user's limit, so that the try ends at its own budget and the check goes on.
+    // Keep the budget below the user's limit on states. A search that uses up its budget lets the
+    // check go on with other searches, but one that hits the user's limit ends all searches for
+    // these goals.
     let limit = input.query.deadline.limits.states;
     input.plan(
         Search::Full,
@@ -171,8 +177,9 @@ pub(super) fn candidates(input: &RowInput<'_>) -> Option<Plan> {
     for candidate in query.unconfirmed(task, goal) {
         let faults = candidate.faults;
         // The coarse abstraction (it follows one request at a time) cannot tell which faults its
-        // counterexamples need. They get only a part of the user's limit on states, because the
-        // usual abstraction may still need the rest.
+        // counterexamples need. A search that confirms such a counterexample gets only a part of
+        // the user's limit on states, because the search of the usual, more exact abstraction may
+        // still need the rest.
         let is_from_coarse = faults.is_none();
         let share_of_limit = CANDIDATE_STATES.min(input.half_the_limit() / BOUND_SHARE);
         let largest_budget = if is_from_coarse { share_of_limit } else { QUICK_BUDGET };
@@ -254,8 +261,9 @@ pub(super) fn abstraction(input: &RowInput<'_>) -> Option<Plan> {
 /// Searches the full model of the actors with a small budget of states. This row applies only if
 /// the search with repeating background messages (the row `repeating`) would come next.
 ///
-/// That search cannot give a counterexample. So without this row, even a short counterexample would
-/// be found only after it, and a small scenario would not report its exact number of states.
+/// The search `repeating` can show that a property holds, but cannot give a counterexample. So
+/// without this row, even a short counterexample would be found only after `repeating` has ended,
+/// and a small scenario would not report its exact number of states.
 pub(super) fn first_on_actors(input: &RowInput<'_>) -> Option<Plan> {
     if !input.task.goals.iter().any(|goal| input.may_repeat(*goal)) {
         return None;
@@ -263,8 +271,10 @@ pub(super) fn first_on_actors(input: &RowInput<'_>) -> Option<Plan> {
     input.plan(Search::Full, FIRST_ACTOR_STATES.min(input.half_the_limit() / GROWTH))
 }
 
-/// Searches the actors with background messages that repeat. Anti-entropy causes nearly all states
-/// of the full model, and this search needs at most a tenth as many states.
+/// Searches the Stateright actors, and lets each background message (one that belongs to no client
+/// request) arrive any number of times. The order in which such messages are sent then does not
+/// matter. Anti-entropy causes nearly all states of the full model, so this search needs at most a
+/// tenth as many states.
 ///
 /// Without this row, a variant, a property written in Rust or a check on the actors would rarely
 /// get a verdict once a fault is allowed, because no abstraction applies to them.

@@ -281,8 +281,9 @@ impl Query<'_> {
         // All machines must still agree on the next search.
         let records = self.tasks_in(group).flat_map(|task| &task.records);
         let scenario_records = records.filter(|record| !record.plan.is_gap_search);
-        // The limits on memory and on the look ahead from one state end only one search, so other
-        // searches may still start.
+        // Two limits end only one search, so other searches may still start: the limit on memory,
+        // and the limit on the states of a nested search that looks ahead from one state
+        // (`StatesAhead`).
         let ends_one_search = [Stopped::Memory, Stopped::StatesAhead];
         scenario_records.filter_map(Record::limit).find(|limit| !ends_one_search.contains(limit))
     }

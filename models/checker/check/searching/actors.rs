@@ -135,15 +135,18 @@ impl Searcher<'_> {
         }
     }
 
-    /// Searches the actors with background messages that repeat. That can show that a goal has no
-    /// run. A run that the search finds may be impossible, so it is not recorded.
+    /// Searches the actors, and lets each background message (one that belongs to no client
+    /// request) arrive any number of times. This search includes all real runs, so it can show that
+    /// no run meets a goal. A run that it finds may be impossible in the scenario, so that run is
+    /// not recorded.
     pub(crate) fn repeating(&mut self) {
         let actors = ActorCluster::repeating(self.task.model.clone());
         let sets = actors.repeating.clone().expect("the actors have just been built with them");
         let (properties, limits) = (self.user_properties(), self.limits());
         let order = self.query.actors.and_then(Engine::order);
-        // Give up if the set of background messages overflows, or if a property reads the messages
-        // in flight. Such a property would not see the messages that were moved into the set.
+        // This search moves each background message from the network into a set, whose size is
+        // limited. Give up if the set overflows. Also give up if a property reads the messages in
+        // flight, because that property would not see the messages in the set.
         let gives_up =
             || sets.has_overflowed() || properties.iter().any(UserProperty::reads_messages);
         let (found, has_run): (_, Vec<bool>) = if properties.is_empty() {

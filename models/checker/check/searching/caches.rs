@@ -57,7 +57,8 @@ impl Caches {
     /// Prepares for a search of `model`, and drops the cached steps that it cannot use.
     pub(crate) fn move_to(&mut self, model: &ClusterModel) {
         let Some(previous) = self.model.replace(model.clone()) else { return };
-        // Each placement has its own copy of the scenario, so equal scenarios mean the same one.
+        // Each placement of the keys has its own, different copy of the scenario. So if the
+        // scenarios are equal, the placement has not changed, and the caches stay.
         if previous.scenario() == model.scenario() {
             return;
         }

@@ -31,9 +31,9 @@ impl From<Limits> for Strategy {
 /// The result of all searches on one model.
 #[derive(Clone, Debug)]
 pub struct Decision {
-    /// The counterexamples and the total statistics of all searches. The coverage data (which
-    /// protocol mechanisms and kinds of action occurred) comes only from searches of the whole
-    /// model.
+    /// The counterexamples and the total statistics of all searches. The counts of steps for each
+    /// kind of action (`coverage`) come only from the search of the whole model. If the scenario
+    /// has a bound on delays, they come from the searches with such a bound.
     pub exploration: Exploration<Action>,
     /// The decided properties, each with the search that decided it.
     pub methods: Vec<(Property, Method)>,

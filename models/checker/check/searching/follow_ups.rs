@@ -32,7 +32,8 @@ const LARGER_STATES: u64 = 100_000;
 /// The search for witnesses (example runs that show that a verdict is not vacuous) gets this much
 /// time even if the check's deadline has passed. Most witnesses are found within milliseconds.
 const GRACE: Duration = Duration::from_millis(300);
-/// The line of `[outcomes]` in a scenario that this file has changed. It keeps at most one line.
+/// The first line of `[outcomes]`. A follow-up search checks a changed copy of the scenario, and
+/// that copy has at most one such line.
 const ONLY_LINE: Sought = Sought::Line(0);
 
 /// Executes the follow-up searches of a finished check.
@@ -47,7 +48,9 @@ impl FollowUp<'_> {
     /// Adds remarks to the "holds" and "never" verdicts of `report`: whether a verdict is vacuous,
     /// and whether an outcome that never happens does happen with further siblings.
     pub(crate) fn add_remarks(&mut self, report: &mut Report) {
-        // Each line of `[outcomes]` has its own space. It needs follow-ups if it never happens.
+        // A space is the set of models in which some goals were sought. The properties share one
+        // space. Each line of `[outcomes]` has its own, which needs follow-up searches only if that
+        // outcome never happens.
         let mut spaces = vec![Arc::clone(&report.space)];
         let never = report.outcomes().iter().filter(|line| line.status.has_no_run());
         spaces.extend(never.map(|line| Arc::clone(&line.space)));
@@ -173,8 +176,8 @@ impl FollowUp<'_> {
         query.is_brief = !holding(report, space).any(|finding| finding.covers_heartbeats);
         query.ask([&placed], Property::ALL);
         // The limit on states does not apply to gap searches, which add missed heartbeats and a
-        // restarted node's check of its disk. To keep this check short, the tasks divide a small
-        // multiple of the limit between them, as the budget of states for a gap search.
+        // restarted node's check of its disk. To keep this check short, cap the budget of each gap
+        // search at an equal share per task of `GROWTH * max_states`.
         let states_per_task = GROWTH * max_states / query.tasks.len() as u64;
         for task in &mut query.tasks {
             task.gap_search_states = task.gap_search_states.min(states_per_task);
@@ -241,7 +244,8 @@ pub(super) fn scenario_asking_only(space: &SearchSpace, properties: &[Property])
     scenario
 }
 
-/// Returns the spaces of `report`: that of its properties, and one for each line of `[outcomes]`.
+/// Returns the sets of models (*spaces*) that the check of `report` has searched: one for all its
+/// properties, and one for each line of `[outcomes]`.
 pub(super) fn spaces(report: &Report) -> Vec<Arc<SearchSpace>> {
     let mut spaces = vec![Arc::clone(&report.space)];
     spaces.extend(report.outcomes().iter().map(|line| Arc::clone(&line.space)));

@@ -34,7 +34,8 @@ impl FollowUp<'_> {
         }
     }
 
-    /// Searches for runs with at most `faults`, for each finding of `space` whose run has more.
+    /// Searches for runs with at most the fault counts `faults`, for each finding of `space` whose
+    /// run uses all these faults and more. A run that is found replaces the finding's trace.
     fn seek_within(
         &mut self,
         faults: FaultCounts,
@@ -55,8 +56,9 @@ impl FollowUp<'_> {
             let Some(run) = finding.trace.as_ref().and_then(|run| self.in_own_scenario(run)) else {
                 continue;
             };
-            // Check the faults again, because a search with missed heartbeats can find a run with
-            // more suspicions than `faults` allows.
+            // Compare the run's faults with `faults`, although the scenario was limited to these
+            // counts. A search that adds missed heartbeats can find a run with more suspicions of
+            // peers than the scenario allows.
             if run.before(run.steps.len()).spent.is_within(faults)
                 && let Some(original) = original_of(finding, report, space)
             {

@@ -16,8 +16,9 @@ impl Query<'_> {
     /// Replays the known runs against each goal for which no run was found. If one of them meets
     /// such a goal, adds a record with that run to the goal's task.
     pub(crate) fn judge_other_runs(&mut self) {
-        // Skip checks with a bound on delays, because shortening a run can add delays. Also skip
-        // checks that start in the middle of a saved run.
+        // Skip checks with a bound on delays. The known runs may have been shortened, and removing
+        // steps from a run can add delays, so such a run may exceed the bound. Also skip checks
+        // that start in the middle of a saved run.
         if self.scenario.search.delays.is_some() || self.past.is_some() {
             return;
         }

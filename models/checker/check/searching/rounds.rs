@@ -184,7 +184,10 @@ impl Query<'_> {
         let mut record = Record::new(self.records().count(), plan, goals);
         let other_counts = self.counts_beside(task, plan.search);
         let mut used_states = other_counts.unique - self.states_of_first_tries(task, plan.search);
-        // A first try must end at its own budget, because the limit would end the whole check.
+        // The schedule's row `first` makes a short first attempt on the full model. That attempt
+        // must end at its own budget of states, because hitting the user's limit would end all
+        // searches for these goals. So if both its budget and the states of earlier searches are
+        // below that limit, do not subtract those states from the limit.
         let most_states = self.deadline.limits.states.unwrap_or(UNLIMITED);
         if plan.row == "first" && plan.budget.max(used_states) < most_states {
             used_states = 0;
@@ -210,9 +213,9 @@ impl Query<'_> {
             Searcher { query: self, task, record: &mut record, deadline, caches, progress }
                 .run(other_engine)?;
         }
-        // A search that comes before a resumable search has only half of the user's time. If that
-        // half is over, the check must go on. So record that the search has merely used up a budget
-        // of as many states as it has visited.
+        // If the search of the full model saves its progress to files, the searches before it share
+        // half of the user's time. The end of that half must not end the check. So record that this
+        // search has merely used up a budget of as many states as it has visited.
         if record.end == End::Limit(Stopped::Time) && self.precedes_saved(task, plan) {
             record.end = End::Budget;
             record.plan.budget = record.states();
@@ -258,9 +261,10 @@ impl Query<'_> {
         sum
     }
 
-    /// Returns the number of states in the first tries of the full model that ran out of budget, as
-    /// far as `counts_beside` includes them. These states do not count towards the user's limit.
-    /// Otherwise a higher limit could give a worse answer: a longer first try could use up the
+    /// Returns the number of states that short first attempts on the full model (the schedule's row
+    /// `first`) have visited before they ran out of budget. Like `counts_beside`, it leaves out an
+    /// attempt that the new `search` repeats. These states do not count towards the user's limit.
+    /// Otherwise a higher limit could give a worse answer: a longer first attempt could use up the
     /// states that the deciding search needs.
     fn states_of_first_tries(&self, task: &Task, search: Search) -> u64 {
         let mut states = 0;

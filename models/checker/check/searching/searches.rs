@@ -30,7 +30,8 @@ type Found = Exploration<Action>;
 /// can end for one property and hit a limit for another. Other searches have `None` here.
 type Ended = Option<Vec<Property>>;
 
-/// Says that a search is treated as ending, or as hitting a limit, for all its properties at once.
+/// The value of `Ended` for a search that has one result for all its properties: it has either
+/// visited all its runs for each of them, or hit a limit for each of them.
 const SAME_END_FOR_ALL: Ended = None;
 
 /// The inputs of one search, and the `record` into which the search writes its results.
@@ -211,8 +212,8 @@ impl<'a> Searcher<'a> {
         self.count(found);
         self.record.counts.marks = found.marks.with(packed.violated_premises());
         // When one test of availability hits the limit of states, the other threads stop at
-        // arbitrary points. Record that whole limit in this case, so that the count is
-        // reproducible.
+        // arbitrary points, so `probe_steps` differs between executions. Record the limit itself as
+        // the number of probe steps in this case, so that the count is reproducible.
         let has_given_up = found.stopped == Some(Stopped::StatesAhead) && probe_steps > 0;
         self.record.probes = match limits.states {
             Some(allowed_states) if has_given_up => allowed_states,

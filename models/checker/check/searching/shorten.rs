@@ -1,8 +1,8 @@
 //! Shortens counterexamples, and tests by a replay whether a sequence of actions is a
 //! counterexample.
 //!
-//! Each search needs the shortening, except the exhaustive breadth-first search, whose
-//! counterexamples are already shortest.
+//! A counterexample from a search of the full model is not shortened. If that search is
+//! breadth-first, the counterexample is already a shortest one.
 
 use crate::check::planning::goal::Goal;
 use crate::check::planning::query::GoalGroup;
@@ -66,7 +66,8 @@ pub(crate) fn shortened(
             }
             let strategies: &[KeptActions] = match run.actions.get(index) {
                 Some(action) if action.is_fault() => &[KeptActions::Possible, KeptActions::Similar],
-                // A retry ends a suspicion, so a later suspicion of the same peer goes with it.
+                // A retry ends a node's suspicion of a peer. Without the retry, the node cannot
+                // begin to suspect that peer again, so allow later actions to be dropped too.
                 Some(Action::Fire { timer: Timer::Retry(_), .. }) => &[KeptActions::Possible],
                 Some(_) => &[KeptActions::All],
                 // The run no longer has an action at this index.

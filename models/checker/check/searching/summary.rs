@@ -29,8 +29,9 @@ impl Query<'_> {
         let mut report = Report::in_space(self.space(placed));
         let goals = self.add_goals_of(&Arc::clone(&report.space), &mut report)?;
         let mut user_passes = Vec::new();
-        // Each group has one task in each placement. The findings and the counts that are collected
-        // at the first of these tasks cover the others.
+        // Add the results for the user's own properties and for examples of mechanisms. Each group
+        // of goals has one task in each placement of the keys. `counts` and `finding` combine all
+        // these tasks, so handle only the first task of each group.
         for task in &self.tasks {
             let is_relevant =
                 task.group.is_of_user() || matches!(task.group, GoalGroup::Example(_));
@@ -60,8 +61,9 @@ impl Query<'_> {
         SearchSpace::new(placed.clone(), self.past.is_some())
     }
 
-    /// Adds to `report` the passes and the findings of the goals that the models of `space`
-    /// evaluate themselves: one outcome, or the built-in properties. Returns these goals.
+    /// Adds to `report` the search statistics (`passes`) and the findings for the goals that the
+    /// models in `space` evaluate. These goals are either one outcome, or the built-in properties.
+    /// Returns these goals.
     fn add_goals_of(
         &self,
         space: &Arc<SearchSpace>,
@@ -141,7 +143,8 @@ impl Query<'_> {
             }
             Goal::User { .. } => plain(&run.model),
         };
-        // Only a search of the full model is sure to find a shortest run.
+        // A search of only some runs may have missed a shorter run. A run from a search of the full
+        // model counts as shortest, which is certain only if that search was breadth-first.
         trace.may_be_longer = found_by != Method::Exhaustive;
         Ok(trace)
     }

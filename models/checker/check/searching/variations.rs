@@ -24,7 +24,7 @@ use std::sync::Arc;
 const PLACEMENT_STATES: u64 = 300_000;
 /// The most states of the search with clocks that disagree.
 const SKEW_STATES: u64 = 60_000;
-/// The most states of each search for a late put.
+/// The most states of each search for a run in which a put arrives after its client has given up.
 const LATE_PUT_STATES: u64 = 60_000;
 /// A built-in scenario is checked a second time, with a delete in place of its last put, only if
 /// its first check has visited at most this many states.
@@ -97,8 +97,9 @@ impl FollowUp<'_> {
         let mut scenario = asking_what_holds(report, space)?;
         let puts = puts_that_may_be_late(space.scenario());
         // With dotted versions, a late put is just one more concurrent write, which every property
-        // allows. An outcome that a lemma rules out is safe too: that argument uses the ideal
-        // store, which already has late puts.
+        // allows. A late put also cannot cause an outcome that a property (a lemma) rules out. That
+        // argument uses the ideal store, a specification without nodes, whose runs already include
+        // late puts.
         let is_harmless = scenario.cluster.versioning == Versioning::Dotted
             && holding(report, space).all(|one| one.line().is_none() || one.lemma.is_some());
         if puts.is_empty() || scenario.faults.excludes_late_puts || is_harmless {
@@ -182,16 +183,17 @@ impl FollowUp<'_> {
     }
 }
 
-/// Returns the scenario of `space`, asking only for its goals that have no run. Returns `None` if
-/// there is no such goal.
+/// Returns a copy of the scenario of `space` that checks only the properties that hold, or only the
+/// outcome that never happens. Returns `None` if `space` has no such verdict.
 fn asking_what_holds(report: &Report, space: &Arc<SearchSpace>) -> Option<Scenario> {
     let properties = Vec::from_iter(holding(report, space).map(|finding| finding.goal.flag()));
     (!properties.is_empty()).then(|| scenario_asking_only(space, &properties))
 }
 
-/// Returns a copy of `scenario` in which `put` may arrive late. `run` shows the faults that leave
-/// this put in doubt. The copy subtracts these faults from its budgets and allows one lost answer
-/// instead, so that the late put does not come on top of all the scenario's faults.
+/// Returns a copy of `scenario` in which `put` may arrive after its client has given up. In `run`,
+/// some faults leave the client in doubt whether this put was applied. The copy subtracts these
+/// faults from its budgets and allows one lost answer instead, so that the late put does not come
+/// on top of all the scenario's faults.
 ///
 /// Returns `None` if the scenario's faults must last until the clients have finished, because in
 /// the copy the subtracted faults would end with the put.
@@ -199,7 +201,8 @@ fn with_late_put(scenario: &Scenario, put: (usize, usize), run: &Trace) -> Optio
     if scenario.faults.lasting {
         return None;
     }
-    // Keep the owners and the nodes that are down, because the put may be in doubt only with these.
+    // Keep the owners of the keys and the down nodes as they are in `run`, because the put may end
+    // as "maybe applied" only with these owners and down nodes.
     let placed = run.model.scenario();
     let mut late = Scenario { clients: placed.clients.clone(), ..scenario.clone() };
     late.search.keys = Some(Keys::Pinned);
@@ -217,7 +220,10 @@ fn with_late_put(scenario: &Scenario, put: (usize, usize), run: &Trace) -> Optio
     Some(Scenario { only_late_put: Some(put), ..late })
 }
 
-/// Notes `variation` as covered in each finding of `report` that `changed` confirms.
+/// Records in `covered` which verdicts of `report` are still true with `variation`, such as skewed
+/// clocks. `changed` is the report on the scenario with that variation. It confirms a verdict only
+/// if it has omitted no placement of the keys, has ruled out the same goal, and has searched missed
+/// heartbeats at least as far as the original check.
 fn note_covered(
     variation: Variation,
     changed: &Report,
