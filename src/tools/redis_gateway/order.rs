@@ -7,8 +7,9 @@
 //! A new put gets a higher request id and a higher timestamp than every sibling that the gateway
 //! has read. So clocks decide only between puts that did not see each other.
 //!
-//! Only `SET` and `DEL` have timestamps, and only their clients accept that one write hides another.
-//! If the siblings differ and any other write is among them, `GET` reports a conflict.
+//! Only the writes of `SET` and `DEL` have timestamps. Clients of these commands expect the last
+//! writer to win, but other clients expect to see every sibling. So `GET` reports a conflict if the
+//! siblings differ and at least one of them has no timestamp.
 
 use crate::writes::SLOW;
 use dynamo_client::wire::now_us;
@@ -43,13 +44,15 @@ impl Timestamp {
     }
 }
 
-/// Whether the write comes from `SET` or `DEL`. An imported line without a context has the client
-/// 0, and a random sequence number.
+/// Whether the write's sequence number is a timestamp, which means that the write comes from `SET`
+/// or `DEL`. Client id 0 is excluded: `dynamo import` uses it for values without a context, and
+/// gives them random sequence numbers that could look like timestamps.
 fn has_timestamp(written: &Written) -> bool {
     written.by.client != ClientId(0) && TIMESTAMPS.contains(&written.by.sequence)
 }
 
-/// Returns the sibling with the highest timestamp, or else the one with the highest request id.
+/// Returns the sibling with the highest timestamp. The highest request id decides if timestamps are
+/// equal, or if no sibling has one.
 pub(crate) fn latest<'a>(siblings: impl IntoIterator<Item = &'a Written>) -> Option<&'a Written> {
     let rank =
         |written: &&Written| (has_timestamp(written).then_some(written.by.sequence), written.by);

@@ -2,10 +2,10 @@
 //!
 //! A connection remembers the context of each key's last `GET`, and its next `SET` replaces only
 //! the versions that this `GET` read. Without a remembered context, `SET` replaces all current
-//! versions. So does every `DEL`. If a key has siblings, `GET` shows the latest one (`order.rs`). `SET` reads
-//! the key first, and uses a request id higher than all that it finds. So a `GET` after a `SET`
-//! shows the new value, even on a different connection. The id is also higher than that of every
-//! put with an unknown outcome, because such a put may still appear as a sibling.
+//! versions. So does every `DEL`. If a key has siblings, `GET` shows the latest one (`order.rs`).
+//! `SET` reads the key first, and uses a request id higher than all that it finds. So a `GET` after
+//! a `SET` shows the new value, even on a different connection. The id is also higher than that of
+//! every put with an unknown outcome, because such a put may still appear as a sibling.
 //!
 //! A client may give up on a slow `SET` and write the key again. The slow `SET` could then read
 //! that newer write and replace it. So the gateway checks the connection between the read and the
@@ -232,8 +232,10 @@ impl Store<'_> {
             Action::Delete if siblings.iter().any(|it| it.value.is_some()) => (existed, None),
             Action::Delete | Action::Exists => return (Ok(existed), None),
         };
-        // A `DEL` ignores the remembered context. A value that it left as a sibling would be hidden
-        // from `GET`, but stay in every backup.
+        // A `SET` uses the context of this connection's last `GET` of the key, if there is one. A
+        // `DEL` (`value` is `None`) always uses the `present` context, and so removes all values.
+        // Otherwise a value could survive as a sibling of the tombstone. `GET` would hide that
+        // value, but every backup would contain it.
         let remembered = self.contexts.get(key).or(self.older_contexts.get(key));
         let (context, mut after) = match value.as_ref().and(remembered) {
             Some(remembered) if !remembered.descends(&present) => {
@@ -353,7 +355,9 @@ impl Store<'_> {
         if !writing.wait(self.deadline) {
             return Err(BLOCKED.into());
         }
-        // The put gets no timestamp, so that `GET` does not hide it behind a sibling.
+        // `after` is empty, so this put gets no timestamp, unlike a `SET` (see `order.rs`). If the
+        // put ends up with a different sibling, `GET` then reports a conflict, and does not
+        // silently show only one of the two.
         let put = Put { key: key.clone(), value, context: decoded, after: Vec::new() };
         self.put_all(&[&put], &Ok(Reply::OK))
             .remove(0)

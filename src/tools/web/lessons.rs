@@ -65,8 +65,9 @@ const DELETES: [(&str, &str, (&str, bool)); 3] = [
 
 /// The name of the form field in the lesson about carts. Its values are the names of [`Merge`].
 const MERGE: &str = "clients-merge-by";
-/// The merge that is preselected in the lesson about carts. It must not solve the lesson's first
-/// task.
+/// The way of merging conflicting shopping carts that the form preselects in the lesson about
+/// carts. It must not be the answer to the lesson's first task, or the user would have nothing to
+/// solve.
 const FIRST_MERGE: Merge = Merge::ObservedRemove;
 
 /// Returns the cost that exercises ask the user to minimise: R + W, plus 1 if read repair is

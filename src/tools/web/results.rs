@@ -163,7 +163,8 @@ pub(crate) fn report(query: &Query) -> Result<Markup, Refusal> {
             let is_on_the_web = dest_url.contains("://").then(|| dest_url.to_string());
             let target = link_to_report(name, &dest_url).or(is_on_the_web);
             is_link = target.is_some();
-            // The page has no other files of the repository, so a link to one is plain text.
+            // Keep the links to other reports and to the web. Show any other link as plain text: it
+            // leads to a file of the repository, which the web page does not serve.
             let link = |target: String| Tag::Link { link_type, dest_url: target.into(), title, id };
             target.map(link).map_or(Event::Text("".into()), Event::Start)
         }

@@ -14,7 +14,8 @@ const CHALLENGE_BYTES: usize = 16;
 /// How long a worker waits for each part of the other side's greeting.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// The key that all workers of a search share. Workers without a secret use the default.
+/// The key with which the workers of a distributed search authenticate each other. Workers that
+/// were given no secret use the default key, which is all zeros.
 #[derive(Clone, Copy, Default)]
 pub struct WorkersKey([u8; 32]);
 

@@ -21,7 +21,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// How long the context of a terminal stays on disk if no write uses it.
+/// How long a context that a get has saved for a terminal stays on disk, if no write uses it.
 const KEPT_FOR: Duration = Duration::from_secs(7 * 24 * 3600);
 
 /// The maximum size of a saved context's file. Larger files are not read.
@@ -77,7 +77,8 @@ impl Contexts {
         Contexts { file, is_named: named.is_some(), nodes, key: key.into() }
     }
 
-    /// Keeps the context only if the user has named its file.
+    /// Turns off saving and loading the context, unless the user has named its file with
+    /// `--context`.
     pub(crate) fn only_named(self) -> Contexts {
         Contexts { file: self.file.filter(|_| self.is_named), ..self }
     }
@@ -163,8 +164,9 @@ fn file_of_terminal(nodes: &str, key: &str) -> Option<PathBuf> {
         return None;
     }
     let device = File::from(io::stdout().as_fd().try_clone_to_owned().ok()?).metadata().ok()?;
-    // The system reuses the number of a closed terminal. The time at which it has created the device
-    // tells the two terminals apart.
+    // The operating system gives the device number of a closed terminal to a new one. So also use
+    // the device's `ctime`, which differs between the two. Otherwise the new terminal would use the
+    // contexts of the closed one.
     let terminal = (device.dev(), device.rdev(), device.ctime(), device.ctime_nsec());
     let name = blake3::hash(format!("{terminal:?}\n{nodes}\n{key}").as_bytes()).to_hex();
     let folder = crate::user_folder(etcetera::BaseStrategy::state_dir)?;
@@ -177,7 +179,8 @@ fn read_limited(file: &Path) -> io::Result<String> {
     Some(text).filter(|text| text.len() as u64 <= MAX_BYTES).ok_or_else(too_large)
 }
 
-/// Removes all that is older than [`KEPT_FOR`] from the `folder` of the terminals' contexts.
+/// Deletes each entry of `folder` that was last modified more than [`KEPT_FOR`] ago. `folder` is
+/// where gets save their contexts if the user names no file.
 fn remove_outdated(folder: &Path) {
     for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
         let changed = entry.metadata().and_then(|found| found.modified());

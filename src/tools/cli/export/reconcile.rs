@@ -25,17 +25,17 @@ pub(crate) struct Present {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Mode {
-    /// Adds the file's writes, and undoes no other write.
+    /// `dynamo import`: adds the writes in the exported file, and undoes no other write.
     Import,
-    /// Also writes a deleted key again.
+    /// `dynamo restore`: also brings back a key that was deleted after the export.
     Restore,
-    /// Also overwrites newer values.
+    /// `dynamo restore --replace`: also overwrites values that were written after the export.
     Replace,
 }
 
 #[derive(Debug)]
 pub(crate) enum Decision {
-    /// Merging this object changes the key.
+    /// The line changes the key. The caller sends this object, which the key's owners merge.
     Write(Object),
     /// The line has no effect. The caller still sends the object, if there is one, because some
     /// owners may lack it.
@@ -55,7 +55,9 @@ impl Mode {
                 }
                 return Decision::Write(object);
             }
-            // Keep the id of each sibling's request, because the Redis gateway orders by it.
+            // The cluster has versions that the export does not know, so the exported values need
+            // new versions. Each value keeps the id of the request that wrote it, because the Redis
+            // gateway uses these ids to choose the sibling that `GET` shows.
             Content::Exported(object) => object.siblings().cloned().collect(),
             Content::Plain(values) if self == Mode::Import => return add(&values, now, versioning),
             Content::Plain(values) => anonymous(&without_tombstone(&values)),
@@ -83,7 +85,8 @@ fn add(values: &Values, now: &Present, versioning: Versioning) -> Decision {
     if has_value {
         missing.remove(&None);
     }
-    // Under last-writer-wins, a new version would replace the present value.
+    // Under last-writer-wins, leave a key that has a value unchanged. A new version would replace
+    // that value, and an import must not undo a write.
     if missing.is_empty() || (has_value && versioning == Versioning::LastWriterWins) {
         return Decision::Unchanged(None);
     }
@@ -103,8 +106,9 @@ fn anonymous(values: &Values) -> Vec<Written> {
     values.iter().map(|value| Written { by: by(), value: value.clone() }).collect()
 }
 
-/// Returns an object with a new version for each of `siblings`. They replace the versions in `context`.
-/// Each version has a random actor, so that its id is unique.
+/// Returns an object with a new version for each of `siblings`. The new versions replace those in
+/// `context`. Each new version gets a random actor (node id and incarnation), so that its dot
+/// differs from that of every other version.
 fn new_versions(siblings: Vec<Written>, context: &Context, versioning: Versioning) -> Object {
     let empty = versioning.empty_object();
     let mut object = empty.clone();

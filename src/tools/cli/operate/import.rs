@@ -23,7 +23,8 @@ use std::process::ExitCode;
 /// The number of keys that the command reads at the same time.
 const GETS_AT_ONCE: usize = 128;
 
-/// A restore names at most this many of the keys that have a newer value, and counts the others.
+/// A restore skips the keys whose value in the cluster is newer than the backup. It prints at most
+/// this many of these keys, and only counts the others.
 const MAX_NAMED: usize = 1_000;
 
 /// Merge the keys of an export into a cluster, to move or load data.
@@ -127,7 +128,7 @@ fn run(source: &Source, mode: Mode) -> Result<ExitCode> {
     loader.report(source.json)
 }
 
-/// Loads lines into a cluster, and counts the results.
+/// Writes the lines of an exported file (one key each) to a cluster, and counts the results.
 struct Loader {
     mode: Mode,
     cluster: Bulk,
@@ -195,8 +196,9 @@ impl Loader {
         Ok(())
     }
 
-    /// Returns what `read` has found for `key`. If the get has failed, reads the key once more by
-    /// itself, because many gets of large values can overload a node.
+    /// Returns the values and the context that `read`, one get of a batch, has found for `key`. If
+    /// that get timed out, reached no quorum or met a busy node, repeats it once, outside the
+    /// batch. A batch of gets of large values can overload a node.
     fn present(&mut self, key: &Key, read: Result<Read, ClientError>) -> Result<Present> {
         let is_overloaded = matches!(
             read,

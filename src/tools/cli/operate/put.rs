@@ -137,8 +137,9 @@ fn write(
     {
         return not_applied(connect, &why);
     }
-    // The write has replaced the values of the saved context. The next put would otherwise use that
-    // outdated context, and replace nothing without a warning.
+    // After a successful write, delete the saved context, because the values that it covers are
+    // replaced. Otherwise the next put would send that outdated context. It would replace nothing,
+    // and the user would not get the warning about a put without a context.
     if written.is_ok() && (loaded.is_some() || replace) {
         contexts.forget();
     }
@@ -178,9 +179,10 @@ enum Seen {
     InAnotherCluster,
 }
 
-/// Reads the key, and returns the context with which a delete removes all its values. Fails if the
-/// user has decided on the delete after a get, and the key now has a value that this get has not
-/// shown.
+/// Reads the key, and returns the context with which a delete removes all its values. `seen` is the
+/// result of the user's last `dynamo get` of the key in this terminal. If there was such a get, and
+/// the key has a value that the get did not show, the function fails. The user would otherwise
+/// delete a value without having seen it.
 fn context_of_delete(
     connect: &ConnectArgs,
     client: &mut Client,

@@ -132,7 +132,8 @@ pub(crate) fn run(args: StatusArgs) -> Result<ExitCode> {
 }
 
 impl StatusArgs {
-    /// Whether the result includes each node of `--node`, even if it is no member or does not answer.
+    /// Whether the output lists every node that `--node` names, even a node that is not a member or
+    /// does not answer.
     fn shows_named_nodes(&self) -> bool {
         !self.nodes.is_empty() && self.wait.is_none()
     }
@@ -236,7 +237,8 @@ fn compare(
     Some(bulk)
 }
 
-/// Connects to the whole cluster. The first answer in `survey` that names a cluster says which one.
+/// Connects to all members of a cluster. The surveyed nodes may belong to different clusters, so
+/// this takes the cluster of the first node in `survey` that has reported one.
 fn connect(args: &StatusArgs, survey: &Survey) -> Option<Bulk> {
     let cluster = survey.nodes.iter().find_map(|(_, status)| Cluster::of(status.as_ref()?))?;
     let nodes = Vec::from_iter(survey.nodes.iter().map(|(node, _)| *node));
@@ -288,8 +290,9 @@ fn default_nodes() -> Result<Vec<Host>> {
     known.collect()
 }
 
-/// Returns the nodes to poll: all members of the cluster, as a given node reports them. The given
-/// nodes come first if the result must show them, or if none of them answers.
+/// Returns the nodes to poll. Asks the given nodes (those of `--node`, or the default ones) for the
+/// cluster's members, and returns these members. The given nodes are put before the members if the
+/// output must list them, or if none of them reports any members.
 fn nodes_to_ask(args: &StatusArgs, names: &Names) -> Result<Targets> {
     let are_all_known = args.wanted.await_names(names);
     let mut found = members(args, &given(args, names)?.nodes)?;

@@ -65,7 +65,8 @@ pub(super) fn list(only: Option<&Path>) -> anyhow::Result<String> {
     Ok(text)
 }
 
-/// Returns the text of the built-in scenario at `file`, unless such a file exists.
+/// Returns the text of the scenario that is compiled into the program under the path `file`.
+/// Returns `None` if there is none, or if `file` exists on disk: a real file takes precedence.
 fn built_in(file: &Path) -> Option<&'static str> {
     let known = dynamo_web::suite().find(|(path, _)| !file.exists() && in_folder(path) == file);
     known.map(|(_, text)| text)

@@ -1,4 +1,5 @@
-//! Reads and validates a simulation's setup file, and converts it to a configuration of the protocol core.
+//! Reads and validates a simulation's setup file, and converts it to a configuration of the
+//! protocol core.
 
 use crate::file::demands::{Demand, demand_on};
 use crate::file::setup::{Choice, Contact, Mix, Property, Simulation};

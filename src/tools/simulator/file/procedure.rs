@@ -41,8 +41,9 @@ named! {
         Pair = "pair",
         /// A member crashes, and starts on a snapshot that was taken just before the crash.
         RestoreSnapshot = "restore-snapshot",
-        /// All members go back to their backups, and start without `--restored`. In half of the
-        /// cases the backups are taken while all members are stopped.
+        /// All members are restored from their backups, and start without `--restored`, so they are
+        /// not told of the restore. In half of the cases the backups are taken while all members
+        /// are stopped.
         RestoreAll = "restore-all",
         /// All members start before their volumes are mounted, and so find empty data folders.
         /// Later they start again on their volumes.

@@ -82,7 +82,8 @@ pub struct Simulation {
     /// delays.
     #[serde(skip)]
     pub folder: PathBuf,
-    /// The protocol that the nodes run. No file can set it: only a user's own program can.
+    /// The protocol that the nodes run: the standard one, or a user's variant. A setup file cannot
+    /// select a variant. Only a program that uses this crate can, by setting this field.
     #[serde(skip)]
     pub protocol: Protocol,
 }

@@ -59,9 +59,10 @@ impl Ledger {
         self.hints.range((key, 0, NodeId(0))..(key + 1, 0, NodeId(0)))
     }
 
-    /// Returns the time at which a get's result, `returned`, became outdated. That is the
-    /// acknowledgement time of the first acknowledged write of `key` whose number is higher than
-    /// all in `returned`. Returns `None` if there is no such write.
+    /// Returns the time at which a get's result, `returned`, became outdated. Writes are numbered
+    /// in the order in which they began. The function finds the lowest-numbered acknowledged write
+    /// of `key` that began after all writes in `returned`, and returns the time of its
+    /// acknowledgement. Returns `None` if there is no such write.
     pub(crate) fn outdated_since(&self, key: u32, returned: &[Write]) -> Option<Time> {
         let next = returned.iter().max().map_or(0, |newest| newest + 1);
         self.acknowledgements.range((key, next)..(key + 1, 0)).next().map(|(_, time)| *time)

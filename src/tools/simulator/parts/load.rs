@@ -32,7 +32,7 @@ pub(crate) struct Load {
     keys: u32,
     contact: Contact,
     nodes: u32,
-    /// The nodes of each entry of `load.zones`.
+    /// For each zone that has clients (`load.zones` in the setup file), the nodes in that zone.
     zones: Vec<Vec<u32>>,
     think: Draws,
     /// The mean time between two requests, in milliseconds. `None` unless the load has a fixed rate

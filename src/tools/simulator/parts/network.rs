@@ -36,7 +36,8 @@ pub(crate) struct Network {
     client: Draws,
 }
 
-/// The senders and the receivers of some links. An empty list stands for all nodes.
+/// Selects the network links from any node in `from` to any node in `to`. An empty list stands for
+/// all nodes.
 #[derive(Clone, Debug)]
 struct Ends {
     from: Vec<u32>,
@@ -161,9 +162,10 @@ impl Network {
         if is_lost { 0 } else { 1 + u8::from(is_duplicated) }
     }
 
-    /// Whether a partition drops the datagrams from the nodes `from` to the nodes `to`. Each list
-    /// is either one node, or all nodes of a client's zone. A list counts as being on the far side
-    /// of a partition only if all its nodes are there. An empty list is never cut off.
+    /// Whether a partition drops the datagrams from `from` to `to`. A node is passed as a list of
+    /// one. A client is passed as the list of all nodes in its zone. A partition separates the
+    /// nodes marked in `cut.far` from the rest, and a client is on the marked side only if all
+    /// nodes of its zone are. A client without a zone has an empty list, and is never cut off.
     pub(crate) fn is_cut(&self, from: &[u32], to: &[u32]) -> bool {
         let is_far = |cut: &Cut, group: &[u32]| group.iter().all(|node| cut.far[*node as usize]);
         let mut cuts = self.cuts.iter().filter(|_| !from.is_empty() && !to.is_empty());

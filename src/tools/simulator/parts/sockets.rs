@@ -11,7 +11,7 @@ use std::net::SocketAddr;
 
 #[derive(Debug, Default)]
 pub(crate) struct Sockets {
-    /// The client whose call the library is working on.
+    /// The simulated client whose get or put the client library is executing at the moment.
     pub(crate) caller: u32,
     /// The client that has opened each socket.
     pub(crate) owners: Vec<u32>,

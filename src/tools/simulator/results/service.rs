@@ -7,7 +7,8 @@ use crate::file::setup::Simulation;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// With more phases than this, the whole run counts as one phase.
+/// The most phases that a run is split into. A new phase begins whenever a scripted fault starts or
+/// ends. If that gives more phases, the whole run is reported as one phase.
 const MAX_PHASES: usize = 32;
 
 /// The number of equal slices of time in [`Service::timeline`].
@@ -160,7 +161,8 @@ impl Phase {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Service {
-    /// The phases, in the order of time. The list is empty if some runs have not recorded them.
+    /// The phases, in the order of time. The list is empty if the results include runs that did not
+    /// record phases, because the totals would then be incomplete.
     pub phases: Vec<Phase>,
     /// The outcomes of the requests over time, with the load's duration cut into [`SLICES`] equal
     /// slices. This field is not saved in result files.
@@ -182,7 +184,8 @@ pub(crate) struct Sample {
 }
 
 impl Service {
-    /// Returns the empty phases of `setup`.
+    /// Splits the duration of the load into phases, at each start and end of a scripted fault in
+    /// `setup`. No request is recorded in these phases yet.
     pub(crate) fn new(setup: &Simulation) -> Service {
         let (events, end) = (&setup.faults.events, setup.load.duration_ms as f64);
         let changes = events.iter().flat_map(|event| [event.at_ms, event.at_ms + event.for_ms]);

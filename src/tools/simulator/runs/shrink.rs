@@ -13,9 +13,9 @@ type Case = (Simulation, u64);
 
 impl Simulation {
     /// Removes and reduces parts of the simulation as long as some run still violates `property`.
-    /// `changes`, `steady` and `library` stay as they are. Returns `None` if the run of `seed` does not
-    /// violate the property. `goes_on` is called before each attempt, and stops the search by
-    /// returning false.
+    /// The setup's tables `[changes]`, `[steady]` and `[library]` are not reduced. Returns `None`
+    /// if the run of `seed` does not violate the property. `goes_on` is called before each attempt,
+    /// and stops the search by returning false.
     ///
     /// # Errors
     /// Fails with a one-sentence reason if the setup cannot be simulated.

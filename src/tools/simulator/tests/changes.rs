@@ -163,8 +163,11 @@ fn a_wiped_founder_that_is_cut_off_hands_its_puts_to_the_owners() {
     let wipe = Event { erase: Some(Target::Node(0)), ..Event::at(1_000.0, 100.0) };
     let split = Event { split: Some(vec![Target::Node(0)]), ..Event::at(1_000.0, 29_000.0) };
     simulation.faults = Faults { events: vec![wipe, split], ..Faults::default() };
-    // Normally the wiped founder refuses requests. With `SERVES` it accepts puts, as it would after
-    // a mistaken `admin up`. A write is lost only if `DROPS` is also chosen.
+    // Node 0, a founding member, loses its disk and is cut off. Normally it then refuses requests.
+    // `SERVES` and `DROPS` each switch on a deliberate bug. With `SERVES`, the node accepts puts,
+    // as it would after a mistaken `admin up`. With `DROPS`, a node that has missed a layout change
+    // drops its old copies instead of handing them to the owners. A write is lost only with both
+    // bugs.
     assert!((0..5).any(|seed| loses(&simulation, seed, &[SERVES, DROPS])));
     assert!(!(0..5).any(|seed| loses(&simulation, seed, &[SERVES])));
     assert!(!(0..5).any(|seed| loses(&simulation, seed, &[DROPS])));

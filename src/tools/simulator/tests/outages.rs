@@ -2,7 +2,7 @@
 
 use dynamo_simulator::{FaultKind, Outcome, Simulation};
 
-/// Simulates six nodes in three zones, with `fault` from 2 to 8 of 10 seconds.
+/// Simulates six nodes in three zones for 10 s. `fault` begins at 2 s and ends at 8 s.
 fn outage(quorum: &str, load: &str, fault: &str) -> Outcome {
     let text = format!(
         "nodes = 6
@@ -43,7 +43,8 @@ fn a_cut_takes_the_clients_of_its_zone_along() {
         let during = outage("strict", load, "split = ['b']").service.phases.remove(1);
         let [a, b, _] = &during.zones[..] else { panic!("three zones") };
         assert_eq!(a.gets.failed, 0, "{load}");
-        // Each of the zone's three clients may have one request that outlasts the cut.
+        // The partition cuts off zone b with its three clients. Each of them may still have one
+        // successful get: one that it sent during the partition, and that was answered after it.
         assert!(b.gets.succeeded.count() <= 3 && a.gets.succeeded.count() > 0, "{load}");
         assert!(b.gets.failed + b.puts.failed > 0, "{load}");
     }
@@ -65,8 +66,9 @@ fn an_unknown_zone_is_refused() {
     assert!(error.contains(r#"load.zones names zone "x"; use one of {"a", "b"}"#), "{error}");
 }
 
-/// The `slow` event exists only to start a new phase at 8 s. By then, the surviving nodes have
-/// noticed that three nodes are dead.
+/// The results are split into phases wherever a fault starts or ends. The `slow` event exists only
+/// to start such a phase at 8 s. By then, the surviving nodes have noticed that three nodes are
+/// dead.
 #[test]
 fn no_request_waits_for_members_that_are_known_to_be_silent() {
     let text = "nodes = 5
@@ -82,7 +84,8 @@ fn no_request_waits_for_members_that_are_known_to_be_silent() {
         ]";
     let phases = Simulation::parse(text).unwrap().run(0).unwrap().service.phases;
     let gets = phases.iter().find(|phase| phase.from_ms == 8000.0).unwrap().total().gets;
-    // The client thinks for 20 ms between requests. A get whose owners are all dead finds nothing,
-    // and counts as failed. If each of those waited for its timeout, 200 gets would fill the phase.
+    // A get fails if all owners of its key are dead, and it must fail quickly. The only client
+    // pauses for 20 ms on average between requests, so more than 500 gets fit into the phase of 20
+    // s. If each failing get waited for its timeout, far fewer would fit.
     assert!(gets.failed > 20 && gets.count() > 500, "{gets:?}");
 }

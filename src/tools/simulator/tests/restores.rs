@@ -24,8 +24,9 @@ fn clean_restarts_of_single_nodes_add_no_entry_to_a_context() {
     assert_eq!(all.actors.0.len(), 3 + 1, "the longest context has an entry for each node");
 }
 
-/// Asserts that the run of `seed` with only `procedure` is safe, and that it violates `property` if
-/// the nodes make the wrong `choice` for `decision`.
+/// Simulates `seed` twice, with an operator who performs only `procedure`. The run with the correct
+/// protocol must be safe. In the second run, the policy switch `decision` is set to `choice`, which
+/// turns on a deliberate bug. That run must violate `property`.
 #[track_caller]
 fn assert_needs(
     procedure: Procedure,

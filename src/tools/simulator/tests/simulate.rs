@@ -204,7 +204,8 @@ fn neither_threads_nor_shards_change_anything() {
         shards.merge(&serde_json::from_str(&text).unwrap()).unwrap();
     }
     assert!(shards.is_whole());
-    // Only the plot needs the timeline, so a file does not have it.
+    // Result files do not store the timeline, which only the plot needs. So the merged shards lack
+    // it. Copy it from the unsharded run, so that the comparison covers the other fields.
     shards.outcome.service.timeline.clone_from(&whole.outcome.service.timeline);
     assert_eq!(shards.outcome, whole.outcome);
     let twice = shards.merge(&sum("1/3", 1)).unwrap_err().to_string();

@@ -19,8 +19,9 @@ const JOBS: [(&str, u32, &str); 5] = [
     ("rebuild", 3, "faults.events = [{ crash = 1, at-ms = 2900, for-ms = 100 }]"),
 ];
 
-/// Regression seeds that are always run. Seed 14 fails unless an index rebuild speeds up as clients
-/// write (`src/runtime/server/node/scans.rs`), because the rebuild then never catches up with the new keys.
+/// Regression seeds that are always run. Seed 14 checks that an index rebuild speeds up as clients
+/// write (`src/runtime/server/node/scans.rs`). Without that speed-up, the rebuild never catches up
+/// with the new keys, and the run fails.
 const PINNED: [u64; 1] = [14];
 
 /// Returns the text of a random simulation file. Any 20 consecutive seeds cover all combinations of

@@ -216,7 +216,8 @@ impl World {
         self.outcome.service.record(&Sample { stale_ms, ..self.sample(client, waiting) });
     }
 
-    /// Describes the request of `client` that has just succeeded.
+    /// Returns the statistics record for `waiting`, the request of `client` that has just ended.
+    /// The record describes a success that is not stale; callers override the fields that differ.
     fn sample(&self, client: u32, waiting: &Waiting) -> Sample {
         Sample {
             at_ms: waiting.called.ms() - self.load_began.ms(),

@@ -120,7 +120,8 @@ pub(crate) struct Randoms {
     pub(crate) network: Xoshiro256PlusPlus,
     pub(crate) nodes: Xoshiro256PlusPlus,
     pub(crate) changes: Xoshiro256PlusPlus,
-    /// Draws the kind of each request that finds no free client.
+    /// Under a load with a fixed rate, a request is dropped if all clients are busy. This generator
+    /// draws the kind of such a request, so that it counts as a failed get or put.
     pub(crate) dropped: Xoshiro256PlusPlus,
 }
 
@@ -216,7 +217,9 @@ impl World {
         let [for_load, for_network, nodes, changes, dropped] =
             [0, 1, 2, 4, 5].map(|purpose| stream(seed, purpose));
         let random = Randoms { load: for_load, network: for_network, nodes, changes, dropped };
-        // The proved model describes only the shipped protocol.
+        // `steps` is the number of steps to compare with the proved model. Compare none if the
+        // nodes run a user's variant of the protocol (only variants have a name), because the
+        // proved model describes only the standard protocol.
         let steps = if setup.protocol.name().is_some() { 0 } else { steps };
         let is_register = config.versioning() == Versioning::LastWriterWins;
         let mut world = World {

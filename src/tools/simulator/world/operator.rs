@@ -80,8 +80,8 @@ impl World {
         }
         let contact = pick(&mut self.random.changes, self.hosts.len()) as u32;
         if self.hosts.iter().all(|host| host.is_stopped) {
-            // A procedure has stopped all nodes. Continue it, because its next tasks need no
-            // running node.
+            // The operator's current procedure has stopped all nodes, so `contact` cannot answer.
+            // Continue the procedure anyway, because its next tasks need no running node.
             return self.follow_runbook(contact);
         }
         let host = &self.hosts[contact as usize];

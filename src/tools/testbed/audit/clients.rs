@@ -37,8 +37,9 @@ pub(super) struct Clients {
     restarts: u64,
     /// The number of node restarts after a lost or restored disk.
     losses: u64,
-    /// Whether the run has something that the theorems on reads leave out: a request with its own
-    /// level, a change of N, R or W, or a member that is declared down or up.
+    /// Whether the run is outside the assumptions of the proved theorems on reads. That is so if a
+    /// request chooses its own consistency level, if N, R or W change, or if an operator declares a
+    /// member down or up. No violated property is then reported as guaranteed.
     is_beyond_theorems: bool,
     /// The reason why checking stopped early, such as a gap in a journal; `None` while it
     /// continues.
@@ -80,7 +81,8 @@ pub struct ClientVerdicts {
     /// The reason why checking stopped early; `None` if all operations were checked.
     pub end: Option<String>,
     pub findings: Vec<Finding>,
-    /// The violated properties that a theorem guarantees for these settings and these faults.
+    /// The properties that the run has violated although a theorem guarantees them for the run's
+    /// settings and faults. Any entry makes the audit fail.
     pub guaranteed: Vec<Property>,
     /// The number of nodes, and their settings.
     cluster: (u32, Settings),

@@ -58,7 +58,8 @@ pub struct History {
 
 impl History {
     /// Reads a whole history. `assumed` contains the facts about the store that the user has
-    /// supplied. If `is_set` is true, the store is treated as a set even if no operation shows that.
+    /// supplied. If `is_set` is true, the store is treated as a set, whose writes add or remove
+    /// single elements, even if the operations in the history do not show that.
     pub fn read(input: impl BufRead, assumed: &Assumed, is_set: bool) -> Result<History> {
         let mut bytes = read_all(input, "it cannot be read")?;
         if bytes.starts_with(&GZIP) {

@@ -1,6 +1,6 @@
-//! Decides whether an acknowledged write was lost. Uses `dynamo_properties` to compare the reads at the
-//! end of the run with the recorded writes. Each recorded write lists the versions that its client
-//! had read.
+//! Decides whether an acknowledged write was lost. Uses `dynamo_properties` to compare the reads at
+//! the end of the run with the recorded writes. Each recorded write lists the versions that its
+//! client had read.
 
 use dynamo_models::cluster_model::hashed::fingerprint;
 use dynamo_properties::history;

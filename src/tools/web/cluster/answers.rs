@@ -18,9 +18,9 @@ pub(crate) const MAX_ANSWERS: usize = 8;
 pub(super) struct Answers {
     /// The unanswered requests by their number, each with its description.
     pub(super) waiting: BTreeMap<u64, (Row, String)>,
-    /// All answered requests, for saving.
+    /// All of the user's requests that have ended, for the export as CSV or JSON.
     pub(super) finished: Vec<Row>,
-    /// The answered requests, newest first.
+    /// The latest `MAX_ANSWERS` answers, newest first, which the page shows.
     answered: Vec<Answered>,
     /// The context of the user's latest read of each key.
     pub(super) contexts: BTreeMap<String, Context>,

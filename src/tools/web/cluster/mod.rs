@@ -108,7 +108,8 @@ pub type StartReal = Box<dyn Fn(&Plan) -> Result<Box<dyn Running>, String> + Sen
 #[derive(Default)]
 pub struct Clusters {
     running: Mutex<BTreeMap<u64, Arc<Mutex<Watched>>>>,
-    /// The number of clusters so far. An id is never reused, so an old link opens no other cluster.
+    /// The number of clusters started so far, from which a new cluster gets its id. An id is never
+    /// reused, so a link to a stopped cluster cannot open a different one.
     started: AtomicU64,
     /// A function that starts real nodes; `None` where that is impossible, as in the browser.
     real: Option<StartReal>,

@@ -4,7 +4,8 @@ use super::Finished;
 use crate::Refusal;
 use serde::Serialize;
 
-/// One request. Only the user's own requests have a node and a value.
+/// One finished request, as a row of the exported file. `node` and `value` are set only for
+/// requests that the user made by hand, and not for those of the generated load.
 #[derive(Clone, Default, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) struct Row {

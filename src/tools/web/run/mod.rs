@@ -140,7 +140,8 @@ pub(crate) fn open(query: &Query) -> Result<Markup, Refusal> {
         ));
     }
     if !text.trim_start().starts_with('{') {
-        // The editor shows the mistake of a scenario that cannot be parsed.
+        // The text is not JSON, so treat it as a scenario. If it cannot be parsed, go to the page
+        // `check`, whose scenario editor shows the error.
         let page = if Scenario::parse(text, "this file").is_ok() { "run" } else { "check" };
         return Ok(html! { div data-go=(Query::new(page).with("text", text)) {} });
     }

@@ -121,7 +121,7 @@ fn a_damaged_trace_file_is_refused_with_the_step() {
         let refused = open(text);
         assert!(refused.contains("class=\"refusal\""), "{refused}");
     }
-    // Any other text opens in the editor of scenarios, and stays text there.
+    // A file that is not JSON opens in the scenario editor. The editor must escape HTML in it.
     let editor = ask(&asked(&open("<img src=x>"), "data-go").remove(0));
     assert!(editor.contains("&lt;img") && !editor.contains("<img src=x"), "{editor}");
 }

@@ -24,7 +24,8 @@ fn counterexample(report: &Report, property: Property, actions: &[Action]) -> Va
 pub(super) fn add_conclusion(object: &mut Value, finding: &Finding, one: &Conclusion) {
     if let Some(explanation) = one.explanation() {
         object["cause"] = explanation.json();
-        // The cause of the conclusion also names the variation that the run needs.
+        // Replace the explanation's text with that of `one.cause()`. That text also says which
+        // variation of the scenario, such as skewed clocks, the counterexample needs.
         object["cause"]["text"] = one.cause().unwrap_or_default().into();
     }
     if finding.status.has_no_run() {

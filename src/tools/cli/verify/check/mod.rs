@@ -313,7 +313,8 @@ impl CheckArgs {
         check.with_variations(scenarios == 1 && self.shard.is_none())
     }
 
-    /// Gives `check` the reductions, the limits and the checkpoint folder of the flags.
+    /// Applies the command-line flags to `check`: whether it uses state-space reductions, its
+    /// limits, and the folder for its checkpoints.
     fn configure<'a>(&self, check: Check<'a>) -> Check<'a> {
         let check =
             check.reductions(self.reductions.unwrap_or(Switch::On)).limits(self.limits(1, 1));

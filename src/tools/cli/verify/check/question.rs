@@ -127,7 +127,8 @@ impl Question {
     /// Loads the scenario in `file`, on the cluster of `--config` or `--zones` if one is given.
     pub(in crate::verify) fn load(&self, file: &Path) -> anyhow::Result<Scenario> {
         let Some(replacement) = self.replacement()? else { return scenarios::load(file) };
-        // The scenario is parsed with the new cluster, because its other tables may name zones.
+        // Replace the `[cluster]` table in the TOML first, and only then parse it as a scenario.
+        // The file's other tables may name zones that only the new cluster has.
         let mut root: toml::Table =
             match dynamo_text_files::toml_text::read(&scenarios::text(file)?) {
                 Ok(root) => root,
@@ -152,7 +153,8 @@ impl Question {
         self.flags.zones.flag(self.flags.config.as_deref())
     }
 
-    /// Fails if `--config` or `--zones` is given for `what`, which has its own cluster.
+    /// Fails if the user gave `--config` or `--zones`. Call this when the thing to check defines
+    /// its own cluster, so that these flags cannot apply. `what` names that thing in the error.
     pub(in crate::verify) fn refuse_members(&self, what: &str) -> anyhow::Result<()> {
         let flag = self.member_flag();
         anyhow::ensure!(flag.is_empty(), "{what} has its own cluster; remove{flag}");

@@ -7,7 +7,8 @@ use dynamo_models::scenario::Property;
 use dynamo_protocol::names::{Problem, unknown};
 use serde_json::{Value, json};
 
-/// The guarantees on a zone that is lost or down, by their names in `--require`.
+/// The guarantees that concern the loss or outage of a whole zone. Each entry has the name that
+/// `--require` accepts, and the property that must hold despite that fault.
 const OF_ZONES: [(&str, Property); 3] = [
     ("zone-durable", Property::DurableF),
     ("zone-writes", Property::AvailableWrites),
@@ -30,7 +31,8 @@ pub(super) fn requirement(name: &str) -> Result<Requirement, Problem> {
     name.parse().map(Requirement::Promise).map_err(|_| unknown("promise", name, &names))
 }
 
-/// The requirements that are not met.
+/// The guarantees of `--require` that are not met. `broken` lists those that do not hold, or hold
+/// only under conditions. `open` lists those that the check could not decide.
 #[derive(Default)]
 pub(super) struct Gate {
     pub(super) broken: Vec<String>,

@@ -177,8 +177,9 @@ impl PromisesArgs {
         };
         let (known, mut open): (Vec<Promise>, Vec<Promise>) =
             Promise::ALL.iter().filter(is_asked).partition(is_known);
-        // The faults that lose a write often break the other guarantees too, so search for them
-        // first. Counterexamples to the guarantees about reads are found quickly, so they come next.
+        // Search for a lost write first, because the faults that lose a write often break the other
+        // guarantees too. The guarantees about reads come next, because their counterexamples are
+        // found quickly.
         open.sort_by_key(|promise| (*promise != Promise::NoLostWrite, !promise.is_about_reads()));
         (known, open)
     }

@@ -6,7 +6,8 @@ use serde_json::{Map, Value};
 
 #[derive(serde::Serialize)]
 struct Printed {
-    /// The figures of each phase, which are computed from `sum`.
+    /// The success, latency and staleness that clients saw in each phase of the runs. They are
+    /// computed from `sum`, so `parse` ignores this field.
     clients: Vec<Value>,
     /// The bytes of each kind of message, which are computed from `sum`.
     bytes: Value,

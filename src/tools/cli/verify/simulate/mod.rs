@@ -114,7 +114,8 @@ pub(crate) fn run(args: SimulateArgs) -> anyhow::Result<ExitCode> {
 }
 
 impl SimulateArgs {
-    /// Returns the setup of the file, on the cluster that the other flags describe.
+    /// Returns what to simulate: the given setup file, or else the default setup. `--config`
+    /// replaces its cluster and timers, and the flags for single settings are applied last.
     fn simulation(&self) -> anyhow::Result<Simulation> {
         let change = |simulation: &mut Simulation| {
             if let Some(file) = &self.config {
@@ -124,7 +125,7 @@ impl SimulateArgs {
                 let weights = members.iter().map(|member| member.weight).collect();
                 let mut zones = Vec::new();
                 if members.iter().any(|member| member.zone.is_some()) {
-                    // A member without a zone fails alone, as if its name were its zone.
+                    // Give each member without a zone a zone of its own, named after the member.
                     zones.extend(members.into_iter().map(|one| one.zone.unwrap_or(one.name)));
                 }
                 simulation.cluster = ClusterTable { nodes: None, weights, zones, ..config.cluster };

@@ -8,8 +8,9 @@ use serde_json::{Value, json};
 
 const QUANTILES: [(&str, f64); 3] = [("p50", 0.5), ("p99", 0.99), ("p99.9", 0.999)];
 
-/// Returns the tables of the requests and of the stale gets. Returns an empty text for results that
-/// were saved without phases.
+/// Formats two tables: the success and latency of the requests, and the stale gets. Both are split
+/// by phase, a period in which the same scripted faults last. Returns an empty text if `sum` has no
+/// data on phases.
 pub(super) fn tables(sum: &Sum) -> String {
     let (mut requests, mut stale) = (Vec::new(), Vec::new());
     for (index, phase) in sum.outcome.service.phases.iter().enumerate() {

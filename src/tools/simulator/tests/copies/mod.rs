@@ -197,8 +197,10 @@ fn the_original_refuses_the_layout_of_a_copy_whose_files_name_a_live_member() {
     });
 }
 
-/// The layout has never changed, so the copied nodes take the members' addresses from their
-/// configuration files. Here those files still list the address of a node of the original cluster.
+/// The test starts a second cluster from copies of the first cluster's disks. The membership has
+/// never changed, so the copied nodes take the members' addresses from their configuration files.
+/// These files still list the address of one node of the original cluster. A copied node must not
+/// give that address to its clients.
 #[test]
 fn a_copy_of_the_first_layout_gives_its_clients_no_address_of_the_original() {
     for_seeds(4, |network| {

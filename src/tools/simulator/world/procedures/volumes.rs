@@ -27,8 +27,9 @@ pub(super) fn tasks_of_late_mount(members: &[u32]) -> Vec<Task> {
 
 impl World {
     /// Returns the tasks that crash `node` and restart it on a snapshot of its disk. Returns `None`
-    /// if W is 1, or if the cluster has removed tombstones. A node must not run on
-    /// old data after such a removal, but it may not detect a snapshot, and so would not refuse.
+    /// in two cases in which that is unsafe. With W = 1, the disk may have the only copy of a
+    /// write. And once the cluster has removed tombstones, old data can bring deleted values back.
+    /// A node that detects old data then refuses to run, but it may not detect a snapshot.
     pub(super) fn tasks_of_snapshot(&self, node: u32) -> Option<Vec<Task>> {
         use Task::{BackUp, Boot, Kill, Restore};
         let is_safe = self.may_lose_disk() && !self.files.has_reaped;
@@ -51,8 +52,9 @@ impl World {
         Some([tasks, vec![Task::Pause], stop, vec![Task::Pause, Task::RestoreAll], boot].concat())
     }
 
-    /// Takes all members back to their backups. The operator thereby gives up the writes since these
-    /// backups, so the history checker demands nothing about earlier writes from here on.
+    /// Restores every member from its backup. The operator thereby accepts the loss of the writes
+    /// since these backups. So the history checker treats all writes so far as unacknowledged, and
+    /// does not report their loss.
     pub(super) fn restore_all(&mut self) {
         self.judge.history.forget_acknowledgements();
         for node in self.member_numbers() {
@@ -60,7 +62,8 @@ impl World {
         }
     }
 
-    /// Gives a stopped node an empty disk. The history checker still counts the copies on the volume.
+    /// Unmounts the volume of a stopped node: sets its data aside until `mount`, and gives the node
+    /// an empty disk. That data is not lost, so the history checker still counts its copies.
     pub(super) fn unmount(&mut self, node: u32) {
         let host = &mut self.hosts[node as usize];
         let log = host.log.as_mut().map(|log| std::mem::replace(log, SimulatedLog::new()));
@@ -68,7 +71,8 @@ impl World {
         self.operator.runbook.volumes.insert(node, volume);
     }
 
-    /// Mounts the volume of a stopped node. The volume hides all that the node has written meanwhile.
+    /// Gives a stopped node back the data that `unmount` has set aside. Everything that the node
+    /// has written in between is discarded, as a real mount hides the files below its mount point.
     pub(super) fn mount(&mut self, node: u32) {
         let Some(Volume { disk, log }) = self.operator.runbook.volumes.remove(&node) else {
             return;
