@@ -21,8 +21,9 @@ pub struct Situation {
 }
 
 impl Situation {
-    /// Classifies one step of a node by the kinds of its input and effects. Returns `None` for
-    /// inputs from the clock, the operator, an import, or the check for a restored backup.
+    /// Classifies one step of a node by the kinds of its input and effects. Returns `None` for a
+    /// request to stop, and for inputs from the clock, the operator, an import, or the check for a
+    /// restored backup.
     pub fn of(input: &Input, effects: &Effects) -> Option<Situation> {
         let input = match input {
             Input::Start(Start::Bootstrap { .. }) => "first start".into(),

@@ -152,8 +152,8 @@ impl Configuration {
         self.quorum == Quorum::Sloppy && asked[0].subject() == Subject::Answer
     }
 
-    /// A cache key for this row. It covers the source code, the scenario, and the options of the
-    /// search.
+    /// Returns the cache key for this configuration's row of the table of theorems. The key covers
+    /// the source code, the scenario, and the options of the search.
     pub fn key(&self, effort: &Effort) -> String {
         let scenario = self.scenario(effort.most).content_hash();
         let whole = if effort.reductions.is_on() { "" } else { "-whole" };

@@ -143,7 +143,8 @@ impl Search {
 }
 
 impl Way {
-    /// Builds a `Way` from a counterexample, by replaying it on `whole` to count its faults.
+    /// Builds a `Way` from the counterexample `trace`. Replays the trace on the model `whole`, to
+    /// count how often each kind of fault happens in it.
     pub(crate) fn of(whole: &ClusterModel, trace: Vec<Action>) -> Way {
         let step = |state, action: &Action| whole.step(&state, action);
         let spent = trace.iter().fold(whole.initial(), step).spent;

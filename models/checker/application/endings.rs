@@ -13,7 +13,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The budget of a short search on the ideal store, as a number of replies to try. This many
 /// replies take less than a second.
 pub(super) const FEW_REPLIES: usize = 200_000;
-/// A search checks the user's limits once in this many replies.
+/// A search on the ideal store checks the user's limits each time that it has tried this many
+/// further replies to the clients' requests.
 const REPLIES_A_LOOK: usize = 8_192;
 
 /// A callback that a search calls from time to time, with the number of replies tried so far. It
@@ -89,8 +90,10 @@ impl Endings {
     }
 }
 
-/// The maximum number of endings that a listing keeps for one goal, including `SUCCESS`. Each kept
-/// ending later needs a check of the cluster.
+/// The maximum number of endings (the clients' requests and answers in one run) that a `Listing`
+/// keeps for one goal, such as the violation of one condition. The limit also applies to the goal
+/// `SUCCESS`. It is needed because the model checker must later decide, for each kept ending,
+/// whether the cluster can produce it.
 const MAX_KEPT: usize = 50_000;
 
 #[derive(Default)]
@@ -147,8 +150,9 @@ pub(super) fn list(
     Ok(Some(Listing { is_cut, lacks_failures, replies, stopped: endings.stopped, ..listing }))
 }
 
-/// Returns those of `goals` that some ending in `scope` meets. If the search is incomplete, no goal
-/// can be ruled out, so the function returns all of `goals`.
+/// Returns those of `goals` that some run of the ideal store within `scope` meets. A goal is the
+/// index of a condition, and a run meets it by violating an `always` or satisfying a `sometimes`.
+/// If the search is incomplete, no goal can be ruled out, so the function returns all of `goals`.
 pub(super) fn possible(
     points: &mut Points<'_>,
     scope: SearchScope,

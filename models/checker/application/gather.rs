@@ -30,8 +30,8 @@ const MAX_REQUESTS: usize = 100;
 /// The budget of the long search that must show that a condition holds on the ideal store, as a
 /// number of replies to try. This many replies take about a minute and a few gigabytes.
 const MANY_REPLIES: usize = 40_000_000;
-/// For each goal, one search tries to repeat at most this many runs of the ideal store on the real
-/// protocol code.
+/// For each goal, such as the violation of one condition, one call of `reenact_endings` tries to
+/// repeat at most this many runs of the ideal store on the real protocol code.
 const MAX_REENACTMENTS: usize = 8;
 /// The maximum number of failed requests in a run that `reenact.rs` tries to repeat on the real
 /// protocol code. Runs with more failures are left to the model checker.
@@ -46,11 +46,14 @@ const MAX_OWNERS_FOR_TWO_PUTS: usize = 3;
 /// Client scripts for `check_one_key` that are small enough to test `regular` under the user's
 /// faults.
 const ONE_PUT: &str = "[[client]]\nsteps = ['put k']\n[[client]]\nsteps = ['get k']";
-/// The state limit of each check in `check_one_key`. If the protocol code has a bug, the checker
-/// may be unable to use its abstraction, and a search of all runs without a limit would not end.
+/// The state limit of each check in `check_one_key`. The checker usually decides these checks on an
+/// abstraction of the model, which has far fewer states. If the protocol code has a bug, that may
+/// be impossible, and a search of all runs without a limit would not end.
 const MAX_STATES_ON_ONE_KEY: u64 = 5_000_000;
 
-/// The reason why a listing may be trusted: why the endings that it leaves out cannot happen.
+/// The assumption under which a `Listing` was made. A listing has the *endings* (the clients'
+/// requests and answers in one run) that the model checker must examine. The assumption is the
+/// reason why the endings that are not listed cannot happen.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Basis {
     /// The listing assumes only that a get returns values that were put, which is true of any
@@ -82,14 +85,18 @@ pub(super) struct Gatherer<'a, 's> {
     pub(super) setting: &'a Setting,
     pub(super) points: Points<'a>,
     pub(super) searches: &'a mut Searches<'s>,
-    /// The number of the user's conditions. Their goals are numbered from 0, and this next number
-    /// is the goal "the user's code panics".
+    /// The number of the user's conditions. A *goal* is a kind of run to look for, and is
+    /// identified by a number. Goal `i` is a run that violates condition `i`, or satisfies it if it
+    /// is a `sometimes`. The goal with the number `conditions` is a run in which the user's code
+    /// panics.
     pub(super) conditions: usize,
     pub(super) max_failures: Option<usize>,
 }
 
-/// Whether the cluster, under its faults, is proved to behave like the ideal store. That is so if
-/// the theorems `regular` and `exact_siblings` apply.
+/// Whether the cluster, under its faults, is proved to behave like the ideal store: a regular
+/// register with siblings for each key. That is so if the scenario has no setup steps, and the
+/// theorem `regular` applies to it. The other necessary theorem, `exact_siblings`, has no further
+/// assumptions.
 pub(super) fn is_ideal(scenario: &Scenario) -> bool {
     scenario.setup.is_empty() && theorems_for(scenario, Property::Regular).is_some()
 }
@@ -112,8 +119,10 @@ impl Gatherer<'_, '_> {
         Ok(Gathered { listing, bounds, basis, impossible, after_a_failure })
     }
 
-    /// Lists and decides the endings, assuming that the cluster behaves like the ideal store.
-    /// Returns `None` if a check of the real protocol code refutes this assumption.
+    /// Lists the endings (the clients' requests and answers in one run) that meet a goal on the
+    /// ideal store, and lets the model checker decide which of them the cluster can produce. The
+    /// list is complete only if the cluster behaves like the ideal store. Returns `None` if a check
+    /// of the real protocol code refutes this assumption.
     fn on_ideal_store(&mut self) -> Result<Option<Gathered>, ApplicationError> {
         let has_no_failure = cannot_fail(&self.setting.scenario);
         let mut widest = self.widest(MAX_REQUESTS);
@@ -148,8 +157,9 @@ impl Gatherer<'_, '_> {
         }
         let mut after_a_failure = BTreeSet::new();
         if has_no_failure {
-            // Without faults no request fails, as `check_one_key` confirms. So the bound of zero
-            // failures has left out no real run.
+            // The listing above allowed no failed request. In a scenario without faults, no request
+            // fails (`check_one_key` tests this as `no-false-failure`). So that bound has left out
+            // no real run, and the listing need not report it as a gap.
             listing.lacks_failures = false;
             after_a_failure = self.possible(Rule::Exact, &open)?;
         }
@@ -239,8 +249,10 @@ impl Gatherer<'_, '_> {
                 let most = budgets.min(faults.total.unwrap_or(u8::MAX));
                 bounds.failures = Some(usize::from(most) + usize::from(has_down));
             } else {
-                // Once requests are cut off, the verdict cannot be "holds", so a short search is
-                // enough. The loop ends, because a listing with zero requests always fits.
+                // The failures are bounded, and there are still too many runs. So allow each client
+                // fewer requests. Once a client is cut off, the verdict cannot be "holds", so a
+                // short search is enough. The loop ends, because a listing with zero requests
+                // always fits.
                 (bounds.requests, replies) = (MAX_STEPS.min(bounds.requests - 1), FEW_REPLIES);
             }
         }

@@ -50,7 +50,8 @@ impl Logs {
     }
 
     /// Whether some write is refused ("not applied") in these logs, and no get returns a refused
-    /// write. Only a store that really refuses a write can give these answers.
+    /// write. In such logs the refusal looks genuine. So a real node that refuses a write, for
+    /// example because it is busy, could cause these answers.
     pub(super) fn needs_true_refusal(&self) -> bool {
         let (mut refused, mut returned) = (BTreeSet::new(), BTreeSet::new());
         for (place, _, answer) in self.entries() {

@@ -118,7 +118,9 @@ impl<'a> Points<'a> {
     }
 
     /// Evaluates the user's conditions on a run that ends with the clients at `points`. Returns the
-    /// goals that the run meets, as in `Judged::goals`.
+    /// indexes of the `always` conditions that the run violates, and of the `sometimes` conditions
+    /// that it satisfies. The index after the last condition means that the user's code has
+    /// panicked.
     pub(super) fn goals(&self, points: &[Point]) -> Vec<usize> {
         let last = Vec::from_iter(points.iter().map(|point| &self.nodes[*point].next));
         self.program.judge(&last, false).goals

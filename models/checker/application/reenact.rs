@@ -111,7 +111,8 @@ impl Position {
     }
 }
 
-/// One way to run a `Part` in the cluster: the choices that the search makes for it.
+/// The choices that the search makes to run one `Part` (a request, or one half of a write) in the
+/// cluster.
 struct Way<'a> {
     /// The action that sends the request to its coordinator. `None` if an earlier part has sent it.
     call: Option<&'a Action>,

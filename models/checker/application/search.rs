@@ -27,8 +27,9 @@ const TURNS: [u64; 4] = [400_000, 1_600_000, 6_400_000, 25_600_000];
 /// and each placement of the keys.
 const LINES_A_CHECK: usize = 16;
 
-/// An ending that may or may not be possible in the cluster, with its line of `[outcomes]` and the
-/// goals that it would meet.
+/// An ending (the clients' requests and answers in one run) that may or may not be possible in the
+/// cluster. `line` states the answers as a line of `[outcomes]`, for which the checker can search.
+/// `goals` has the goals that the ending would meet, such as the violation of a condition.
 struct Candidate {
     logs: Logs,
     line: ClientOutcome,
@@ -106,8 +107,10 @@ pub(super) fn queries(
 }
 
 impl Searches<'_> {
-    /// Checks the queries in rounds with growing state limits. It continues until each goal has a
-    /// run or has all its endings ruled out, or until the last limit is reached.
+    /// Lets the model checker decide which endings (the clients' requests and answers in one run)
+    /// of `queries` the cluster can produce. It works in rounds with growing state limits. It
+    /// continues until each goal, such as the violation of a condition, has a run or has all its
+    /// endings ruled out, or until the last limit is reached.
     pub(super) fn decide(&mut self, queries: &mut [Query]) -> Result<(), ApplicationError> {
         let most = self.deadline.limits.states;
         let turns = TURNS.into_iter().filter(|states| most.is_none_or(|most| *states < most));
@@ -131,9 +134,10 @@ impl Searches<'_> {
             match report.property(lemma).map(|finding| (finding.status, finding)) {
                 Some((Status::Holds, base)) => self.clear(&std::mem::take(&mut query.open), base),
                 Some((Status::Refuted, _)) => query.lemma = None,
-                // The lemma is undecided, and a later round will allow more states. Divide this
-                // round's state limit among the candidates in `query.open`, so that their searches
-                // together cost no more than the lemma's search.
+                // The check could not decide the lemma (the property that would rule out all
+                // candidates), and a later round will allow more states. Divide this round's state
+                // limit among the candidates in `query.open`, so that their searches together cost
+                // no more than the lemma's search.
                 _ if states != self.deadline.limits.states => {
                     states = states.map(|all| all.div_ceil(query.open.len() as u64));
                 }

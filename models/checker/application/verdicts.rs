@@ -136,10 +136,12 @@ impl Verdicts<'_> {
         Ok(condition)
     }
 
-    /// For a goal for which no run was found, returns why it still cannot be declared impossible,
-    /// or `None` if it can. The result has the cause, a clause on how far the searches came, and
-    /// possibly an ending that could not be ruled out. `cleared` is the number of the goal's
-    /// `endings` that the checker has ruled out, and `bases` has the findings of these checks.
+    /// Returns why `goal`, such as the violation of a condition, cannot be declared impossible
+    /// although no run was found for it. Returns `None` if it can. `endings` has the clients'
+    /// requests and answers that would meet the goal. `cleared` is the number of these that the
+    /// checker has ruled out, and `bases` has the findings of those checks. The result has the
+    /// cause, a clause on how far the searches came, and possibly an ending that could not be ruled
+    /// out.
     fn doubt<'e>(
         &mut self,
         goal: usize,
@@ -233,7 +235,8 @@ fn gaps(scenario: &Scenario, endings: &BTreeSet<Logs>) -> Vec<(&'static str, Opt
     gaps.into_iter().map(|(what, fault)| (what, Some(fault))).collect()
 }
 
-/// The bounds that made the list of endings incomplete. A bound is `None` if it left out no run.
+/// The bounds that have cut the search on the ideal store short: the number of requests of each
+/// client, and the number of failed requests in a run. A bound is `None` if it left out no run.
 struct Extent {
     requests: Option<usize>,
     failures: Option<usize>,

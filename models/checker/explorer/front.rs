@@ -118,7 +118,8 @@ fn ask(request: &Request, explorer: SocketAddr) -> io::Result<Response> {
         }
         calls += 1;
     };
-    // The query names the scenario for the page's script. Stateright's server knows no queries.
+    // Remove the URL's query string, because Stateright's server does not understand one. Only the
+    // page's script uses the query string, to tell which scenario a link belongs to.
     let path = request.path.split('?').next().unwrap_or_default();
     write!(stream, "{} {} HTTP/1.0\r\n\r\n", request.method, path)?;
     let mut answer = Vec::new();

@@ -113,13 +113,16 @@ impl<M: Encodes> Explorer<M> {
         self.starts.0.iter_mut().for_each(|start| start.is_unfolded = true);
     }
 
-    /// The path at which the page opens, such as `/?3f9a01c2#/steps/1/0/3`. Its query names the
-    /// scenario, so a browser loads the page again for the link of another one.
+    /// The URL path at which the page opens, such as `/?3f9a01c2#/steps/1/0/3`. The query string is
+    /// a hash that identifies the scenario and its runs. Without it, the links of two scenarios
+    /// would differ only after the `#`, and a browser would not reload the page between them.
     pub fn path(&self) -> String {
         format!("/?{}#/steps/{}", self.identity(), self.link(self.opening))
     }
 
-    /// A short hash of everything on which the meaning of a link depends.
+    /// Returns a short hash of the model's type, the stored runs and the verdicts. A link to a
+    /// state is a list of indexes, which has its meaning only for these runs. So the page compares
+    /// this hash to detect a link or a server that belongs to another check.
     pub(super) fn identity(&self) -> String {
         let start = |start: &Start<M>| (start.run.model.scenario().content_hash(), start.link(0));
         let starts = Vec::from_iter(self.starts.0.iter().map(start));

@@ -20,8 +20,9 @@ pub struct Proved {
     pub lost_disks: Option<u8>,
 }
 
-/// The theorems that prove eventual consistency. They rely on safety rules and on progress, but a
-/// check compares the code only with the safety rules of their model.
+/// The names of the theorems that prove eventual consistency. Their abstract model has safety
+/// rules, and also assumes that the nodes make progress. A check compares the code only with the
+/// safety rules, so a report claims less for these theorems than for the others.
 pub(crate) const CONVERGENCE: &[&str] = &["less_work", "idle_means_equal", "converged"];
 
 /// Returns the theorems that imply `property` in a cluster whose layout never changes, if a run
@@ -42,8 +43,9 @@ fn in_cluster(cluster: &Cluster, property: Property, lost: u8, further: u8) -> O
             (CONVERGENCE, None)
         }
         _ if needs_strict_requests(property) && overlaps => (&["regular"], Some(spare)),
-        // `exact_siblings` does not imply `no-false-concurrency` or `bounded-siblings`: the model
-        // allows two coordinators to write one request.
+        // No theorem implies the remaining cases. In particular, the theorem `exact_siblings` does
+        // not imply `no-false-concurrency` or `bounded-siblings`, because the proofs' model allows
+        // two coordinators to each create a version for the same put.
         _ => return None,
     };
     lost_disks.is_none_or(|allowed| lost <= allowed).then_some(Proved { theorems, lost_disks })

@@ -10,6 +10,8 @@ pub(crate) const LARGEST_SEARCHED: u8 = 3;
 
 /// Looks up the faults that break the guarantee in the precomputed table (`table.rs`). Each
 /// returned set has at most one fault. Returns `None` if the table does not apply to this cluster.
+/// Also returns `None` if `settled` gives another answer than the table, for example because one
+/// put can wrongly overwrite another.
 pub fn known(cluster: &Cluster, promise: Promise) -> Option<&'static [FaultCounts]> {
     let in_table = in_table(cluster, promise)?;
     (settled(cluster, promise)?.by == in_table).then_some(in_table)

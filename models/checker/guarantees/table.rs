@@ -82,8 +82,9 @@ pub(super) fn of(cluster: &Cluster) -> Option<&'static Row> {
 }
 
 impl Row {
-    /// Returns all minimal sets of faults that break `property`. The list is empty if the property
-    /// holds. Returns `None` if the table has no column for the property.
+    /// Returns the minimal sets of faults that break `property`. The list is empty if the property
+    /// holds, and may be incomplete if `is_example` is true for the property. Returns `None` if the
+    /// table has no column for the property.
     pub fn broken_by(&self, property: Property) -> Option<&[FaultCounts]> {
         Some(&self.broken_by[column(property)?])
     }

@@ -99,7 +99,10 @@ impl Registers {
         self.read_early &= !write;
     }
 
-    /// Ends `write` as "not applied". Returns false if that cannot happen, because a get has returned it.
+    /// Ends `write` with the answer "not applied", and returns whether that answer is possible.
+    /// With `Rule::Exact`, the write is removed, and the answer is impossible if a get has already
+    /// returned the write. With the other rules, the answer is always possible, and gets may still
+    /// return the write.
     pub(super) fn refuse(&mut self, write: Writes, rule: Rule) -> bool {
         if rule != Rule::Exact {
             return true;

@@ -46,7 +46,7 @@ pub fn pairs() -> Vec<Scenario> {
 }
 
 impl Draw {
-    /// The generator's scenario for `seed`.
+    /// Returns the recipe for the random scenario that `features.rs` generates from `seed`.
     pub fn of_generator(seed: u64) -> Draw {
         Draw { source: Source::Generator, seed }
     }

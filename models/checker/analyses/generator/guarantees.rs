@@ -173,7 +173,7 @@ fn least_w(scenario: &Scenario) -> u8 {
 /// Whether a request may fail although no fault has happened (`docs/membership.md`). There are two
 /// cases. First, a layout change may remove a member that is declared down but still runs. Second,
 /// an open put starts again when a layout change enters its next stage. Without dotted versions,
-/// that fails if another put has replaced it in the meantime.
+/// the repeated put fails if another put has replaced its value in the meantime.
 pub(super) fn may_fail_without_fault(scenario: &Scenario) -> bool {
     let has_dots = scenario.cluster.versioning == Versioning::Dotted;
     scenario.declares_down() || (scenario.membership.is_some() && !has_dots)

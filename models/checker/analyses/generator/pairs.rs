@@ -7,9 +7,11 @@
 //! is told about it, and *unnoticed* otherwise. A scenario can have only one of these two kinds, so
 //! no pair combines them.
 //!
-//! If the second event is an unnoticed backup, some pairs also have a *lossy* form. There, the
-//! repair loses the one message that no timer repeats: the rollback counter that n0 sends along
-//! with the data for n1.
+//! Each node increases a *rollback counter* while it writes, and other nodes remember that counter.
+//! A node detects an old disk if a peer remembers a higher value than the disk has. If the second
+//! event is an unnoticed backup, some pairs also have a *lossy* form. There, the repair loses the
+//! one message that no timer repeats: the rollback counter that n0 sends along with the data for
+//! n1.
 
 use super::runs::{Sample, model_of, runs_of};
 use crate::scenario::Scenario;
@@ -76,9 +78,10 @@ pub(super) fn scenario(Pair { routines: pair, is_lossy }: Pair) -> Scenario {
         count(Crash) + count(NoticedBackup) + count(UnnoticedBackup),
         count(LostDisk),
     );
-    // Expect `regular` only if an old disk is sure to be detected. That is not so if the message
-    // with the rollback counter is lost, or if the backup is restored on a node that has left the
-    // cluster (`docs/disks.md`).
+    // Expect `regular` only if a node is sure to detect that its disk is an old backup. The node
+    // detects that by a counter of its writes (the rollback counter), which its peers remember.
+    // Detection is not certain if the message with that counter is lost, or if the backup is
+    // restored on a node that has left the cluster (`docs/disks.md`).
     if is_lossy {
         text += "faults.drops = 1\n";
     } else if pair != [Leave, UnnoticedBackup] {

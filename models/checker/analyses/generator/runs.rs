@@ -48,8 +48,9 @@ impl Sample {
 #[non_exhaustive]
 pub struct Tested {
     pub sample: Sample,
-    /// Set if a layout change got stuck: the run that shows it, and the crashed member that is
-    /// declared down. The change should have finished without that member.
+    /// Set if a layout change got stuck, although it should have finished without a crashed member
+    /// that an operator has declared down. The pair has the run that shows this, and the index of
+    /// that member.
     pub stall: Option<(Trace, u8)>,
 }
 
@@ -126,8 +127,8 @@ fn runs_without(model: &ClusterModel, seed: u64, runs: u64, dead: Option<u8>) ->
     Tested { sample, stall: None }
 }
 
-/// Takes random steps, until the replicas agree after the final read or a property is violated. The node
-/// `dead` does not restart.
+/// Extends `walk` by random steps. Stops when the replicas agree after the final read, when a
+/// property is violated, or when the run has `LONGEST` steps. The node `dead` does not restart.
 fn wander(walk: &mut Walk<Packed>, rng: &mut Rng, dead: Option<u8>) {
     let (faults_in, phases_in) = (rng.one_of(&[5, 12, 30]), rng.one_of(&[8, 25, 80]));
     let (run, mut phase, mut has_read) = (rng.0, rng.0, false);

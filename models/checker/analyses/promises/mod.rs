@@ -102,9 +102,10 @@ pub fn explored(
     Ok(Explored { broken_by, is_example, states: own.states + gets.states })
 }
 
-/// Searches only the scenarios of `promise` itself. With vector clocks, a stale read can also
-/// break some other guarantees. For those, the caller (`explored`) adds the faults that break
-/// `regular`.
+/// Finds the faults that break `promise`, by searching only the scenarios of that guarantee. With
+/// vector clocks the result may be incomplete, because a put that follows a stale get can overwrite
+/// a value that its client has not read. In that case, the caller (`explored`) adds the faults that
+/// cause a stale get, which are those that break `regular`.
 fn explored_alone(
     cluster: &Cluster,
     promise: Promise,
@@ -140,8 +141,10 @@ pub fn counterexample(
 ) -> Result<Found, ModelError> {
     let sees_acknowledged = matches!(promise, Promise::Regular | Promise::ReadYourWrites);
     if sees_acknowledged && faults[Fault::DiskLoss] > 1 {
-        // A get misses a write that is lost. The run that loses the write is much shorter than
-        // the run with that get, so search for it first, and then continue it.
+        // Several lost disks can destroy all copies of an acknowledged write, and a later get then
+        // misses that write. A run that only loses the write is much shorter than one that also has
+        // the get. So first search for a violation of `no-lost-write`, and then continue that run
+        // until it breaks `promise`.
         let world = Promise::ReadYourWrites.scenarios(cluster, Faults::at_most(faults)).remove(0);
         let world = Scenario { expect: Vec::new(), ..world };
         if let Found::Trace(lost) =

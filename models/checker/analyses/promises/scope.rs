@@ -69,9 +69,12 @@ impl Answer {
     }
 }
 
-/// Adapts `answer` to another database (`--like`) that has strict quorums, and gives a write its
-/// timestamp before it forwards the write to an owner. In such a database, nodes that do not own
-/// the key cannot change an answer. So this function removes the condition on the cluster's size.
+/// Adapts `answer` to another database (`dynamo promises --like`) that has strict quorums, and
+/// gives a write its timestamp before it forwards the write to an owner. In our protocol, a
+/// forwarded put gets its timestamp only at the owner, so a delayed put can overwrite a newer one.
+/// Some answers therefore have the condition `FewNodes`, which limits the cluster's size. In the
+/// other database, nodes that do not own the key cannot change an answer, so this function removes
+/// that condition.
 pub fn without_forwarding(mut answer: Answer) -> Answer {
     answer.terms.conditions.retain(|it| *it != super::Condition::FewNodes);
     Answer { forwards: false, ..answer }

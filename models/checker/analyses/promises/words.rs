@@ -25,7 +25,8 @@ pub struct Answer {
     /// The answer considers runs with at most this many faults.
     pub most: u8,
     /// The minimal sets of faults that break the guarantee. The list is empty if the guarantee
-    /// holds. `None` if the search hit a limit.
+    /// holds. `None` if the answer is unknown: the search hit a limit before it found a violation,
+    /// or the cluster is too large to search.
     pub broken_by: Option<Vec<FaultCounts>>,
     /// True if `broken_by` lists only examples, so that other faults may also break the guarantee.
     pub is_example: bool,
@@ -49,12 +50,14 @@ pub struct Answer {
 /// The maximum number of faults per run that an answer can consider.
 pub const MOST_FAULTS: u8 = 2;
 
-/// The budget of states for each search of [`Answer::like`].
+/// The state limit for each search of [`Answer::like`]. Such a search tests whether the faults that
+/// break one guarantee also break another.
 const BORROWED_FAULT_STATES: u64 = 200_000;
 
 impl Answer {
-    /// Finds the answer for runs with at most `most` faults: from a theorem, the table or a rule if
-    /// possible, otherwise by a search.
+    /// Finds whether `cluster` gives the guarantee `promise` in runs with at most `most` faults.
+    /// Takes the answer from a proof, the table of precomputed search results or a closed-form rule
+    /// if possible, and otherwise runs a search.
     ///
     /// # Errors
     /// The cluster's settings are invalid.
@@ -135,8 +138,8 @@ impl Answer {
         Ok(None)
     }
 
-    /// Finds the answer by a search, even if a theorem, the table or a rule could give it. Suggests
-    /// no changes of settings.
+    /// Finds the answer by a search, even if a proof, the table of precomputed search results or a
+    /// closed-form rule could give it. Suggests no changes of settings.
     pub fn searched(
         cluster: &Cluster,
         promise: Promise,

@@ -67,9 +67,10 @@ impl Promise {
     /// The smallest scenarios in which these faults can break the guarantee.
     pub fn scenarios(self, cluster: &Cluster, faults: Faults) -> Vec<Scenario> {
         let mut worlds = self.searched_worlds(cluster, faults);
-        // Add a scenario whose client puts even after a failed get. The guarantee's conditions
-        // forbid that. So this scenario only serves to show a counterexample, and does not decide
-        // the verdict.
+        // With vector clocks, a put can overwrite a value that the client's last get has missed. To
+        // show that, add a scenario whose client puts, gets and puts again. This client puts even
+        // if its get has failed, which the guarantee's conditions (`terms.rs`) forbid. So this
+        // scenario only serves to show a counterexample, and does not decide the verdict.
         if rules::needs_fresh_gets(cluster, self) {
             let (put, get) = (|| Step::at(Op::Put, Some(0)), || Step::at(Op::Get, None));
             let mut clients = vec![vec![put(), get(), put()]];
@@ -122,7 +123,9 @@ impl Promise {
             // owners.
             (small.quorum, small.nodes) = (Quorum::Strict, small.nodes.min(small.n));
         } else if !self.is_about_reads() {
-            // For puts, one fallback is enough: more fallbacks add no new behaviour.
+            // For a guarantee that is not about the results of gets, one fallback is enough: more
+            // fallbacks add no new behaviour. `least_nodes` is N + 1 with sloppy quorums, and N
+            // with strict ones.
             small.nodes = small.nodes.min(small.least_nodes());
         }
         if self == Promise::Converges && cluster.anti_entropy {

@@ -70,8 +70,9 @@ pub struct Reasons {
     pub goal: String,
     /// The choices that reverse the verdict.
     pub found: Vec<Reason>,
-    /// The choices with which the verdict stays the same. For these, the extra search with missed
-    /// heartbeats has a smaller budget than in an ordinary check.
+    /// The changes to the scenario (choices) with which the verdict stays the same. Their checks
+    /// are less thorough than an ordinary check: the extra searches that add missed heartbeats and
+    /// a restarted node's check of its disk have a smaller state limit.
     pub same: Vec<Choice>,
     /// Caveats on the verdicts of the changed scenarios. Each sentence maps to the choices to which
     /// it applies.
@@ -104,7 +105,8 @@ impl Report {
     }
 }
 
-/// Returns the choices that are still undecided for at least one of `goals`, without duplicates.
+/// Returns each change to the scenario (choice) whose effect on at least one verdict is still
+/// unknown, without duplicates. `goals` has one entry for each verdict.
 fn open_choices(goals: &[Reasons]) -> Vec<Choice> {
     let mut all = Vec::new();
     for choice in goals.iter().flat_map(|goal| &goal.unknown) {

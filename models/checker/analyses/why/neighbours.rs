@@ -27,9 +27,9 @@ pub(super) fn protections() -> impl Iterator<Item = Protection> {
     })
 }
 
-/// The protection that a new or wiped owner fetches its keys before it answers. Many other stores
-/// lack it. Its `choice` sets two policy keys, because during a layout change neither key alone
-/// removes the protection.
+/// Returns the protection by which a new or wiped owner fetches its keys before it answers
+/// requests. Many other stores lack this protection. The `choice` that removes it sets two policy
+/// keys, because during a layout change neither key alone is enough.
 pub(super) fn fetching_first() -> Protection {
     Protection {
         choice: "commit=at-once,while-refilling=answers".parse().expect("a choice"),
@@ -39,8 +39,9 @@ pub(super) fn fetching_first() -> Protection {
     }
 }
 
-/// Lists the choices to try if the check found no run, for example because a property holds. Each
-/// may make such a run possible. The most likely ones come first.
+/// Lists the changes to `scenario` (choices) that `--why` tries if the check has found no
+/// counterexample or example, as when a property holds. Each change may make such a run possible.
+/// The most likely ones come first.
 pub(super) fn risks(scenario: &Scenario) -> Vec<Choice> {
     let fetches = has_changes(scenario) || scenario.faults[Fault::DiskLoss] > 0;
     let first = Vec::from_iter(fetches.then(|| fetching_first().choice));

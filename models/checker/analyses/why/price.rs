@@ -132,8 +132,9 @@ pub(super) fn denial(verdict: &Conclusion, after: &Scenario) -> Option<String> {
         None => broken_by(verdict.run.as_ref()?)?,
     };
     Promise::ALL.iter().filter(|it| broken.contains(&it.property())).find_map(|&promise| {
-        // The rules for guarantees about gets apply only to a cluster with enough fallbacks. If
-        // this cluster is too small for them, use the default size of `dynamo promises`.
+        // `settled` gives an answer without a search. For a guarantee about gets, it may have none
+        // if the cluster has too few fallbacks. If it has no answer, ask again with at least the
+        // default number of nodes of `dynamo promises`.
         let usual = Cluster { nodes: enough_nodes(&cluster).max(cluster.nodes), ..cluster };
         let (known, nodes) = match settled(&cluster, promise) {
             Some(known) => (known, String::new()),

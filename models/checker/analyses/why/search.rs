@@ -83,8 +83,10 @@ impl<'a> Search<'a> {
         Some(())
     }
 
-    /// Checks the neighbour with `choice` for the goals that are still open, and records what it
-    /// decides within `states` states. Returns `None` if nothing is open or the search has to stop.
+    /// Checks the scenario with the change `choice` applied, with a limit of `states` states. It
+    /// checks only the verdicts (`goals`) on which the effect of `choice` is still unknown, and
+    /// records for each whether the change reverses it. Returns `None` if there is no such verdict,
+    /// if the changed scenario cannot run, or if the search has to stop.
     fn try_choice(
         &mut self,
         choice: &Choice,
@@ -95,8 +97,10 @@ impl<'a> Search<'a> {
         let is_open = |it: &Reasons| it.unknown.contains(choice);
         let brief_states = Some(states / BOUND_SHARE);
         let brief = self.check_neighbour(choice, is_open, states, brief_states)?;
-        // The brief check is enough if it finds a run. But to claim that the choice prevents a run
-        // (is a remedy), check again with all the searches of an ordinary check.
+        // The check above (`brief`) gives only a small state limit to the extra searches, such as
+        // the one that adds missed heartbeats. That is enough if it finds a run. But to claim that
+        // the choice prevents the original run (is a remedy), check again with the limits of an
+        // ordinary check.
         let is_remedy =
             |it: &Reasons| it.verdict.run.is_some() && status_in(&brief, it).has_no_run();
         let whole = self.check_neighbour(choice, is_remedy, states, None);
@@ -178,8 +182,9 @@ fn asking_only(scenario: &Scenario, verdicts: &[&Conclusion]) -> Scenario {
     asked
 }
 
-/// Creates the initial `Reasons` for `verdict`, in which every choice to try is still `unknown`. It
-/// omits the choices that would make the scenario invalid for this property or outcome.
+/// Creates the initial `Reasons` for `verdict`. All changes (choices) that `--why` will try start
+/// in the list `unknown`. The list omits the changes that would make the scenario invalid for this
+/// property or outcome.
 fn untried(scenario: &Scenario, verdict: Conclusion) -> Reasons {
     let mut unknown = match verdict.status {
         Status::Inconclusive => Vec::new(),
@@ -196,8 +201,9 @@ fn status_in(report: &Report, goal: &Reasons) -> Status {
     report.finding(&goal.goal).map_or(Status::Inconclusive, |it| it.status)
 }
 
-/// Returns a caveat if the verdict is *empty* in a neighbour's `report`, but not in the original
-/// scenario. An empty verdict is vacuous: it holds only because nothing could break it.
+/// Returns a caveat if the verdict on `goal` is *empty* in `report`, the check of a changed
+/// scenario, but not in the original scenario. An empty verdict is vacuous: it holds only because
+/// nothing could break it.
 fn newly_empty(report: &Report, goal: &Reasons) -> Option<String> {
     if goal.verdict.empty.is_some() {
         return None;
