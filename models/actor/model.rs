@@ -32,13 +32,14 @@ use std::sync::{Arc, OnceLock};
 /// can call `checker()` on it.
 ///
 /// The model has an `always` property for each property of the scenario, and a `sometimes` property
-/// for each mechanism in `reaches`. `converges` is checked only in states where nothing is left to
-/// do, so a livelock goes unnoticed. `can-converge` and `available-*` are not checked. To check all
-/// three fully, use `Check` with
+/// for each protocol mechanism (such as read repair) that the scenario lists in `reaches`.
+/// `converges` is checked only in states where nothing is left to do, so a livelock goes unnoticed.
+/// `can-converge` and `available-*` are not checked. To check all three fully, use `Check` with
 /// `Encoding::Actor`.
 #[derive(Clone)]
 pub struct ActorCluster {
-    /// The cluster model, which supplies the possible actions and judges the built-in properties.
+    /// The cluster model, which supplies the possible actions and evaluates the built-in
+    /// properties.
     pub cluster: ClusterModel,
     pub(crate) claims: Vec<Claim>,
     /// The search looks for one run that uses all of these protocol mechanisms, such as read
@@ -128,15 +129,17 @@ impl ActorCluster {
         Ok(ActorCluster::new(one_placement(scenario, Variant::new(handle))?).within(delays))
     }
 
-    /// Keeps only the runs with at most `delays` delays, if that is set.
+    /// If `delays` is set, restricts the model to the runs with at most that many delays. A delay
+    /// is a deviation from the default schedule, such as a late message.
     #[must_use]
     pub fn within(self, delays: Option<u8>) -> ActorCluster {
         let bound = delays.map(|delays| DelayBound { whole: self.packed.clone(), delays });
         ActorCluster { bound, ..self }
     }
 
-    /// Builds actors whose background messages may arrive late, many times or never. An invariant
-    /// that holds here holds in `cluster`, but a violation may be impossible there.
+    /// Builds actors whose background messages (those that belong to no client request) may arrive
+    /// late, many times or never. An invariant that holds for these actors also holds in `cluster`.
+    /// But a violation that they show may be impossible in `cluster`.
     pub fn repeating(cluster: ClusterModel) -> ActorCluster {
         let mut actors = ActorCluster::new(cluster.without_pruning());
         actors.repeating = Some(Arc::new(Repeating::of(actors.packed.clone())));

@@ -1,5 +1,6 @@
-//! Facts about a model for the text of a verdict: which placements it covers, whether its setup
-//! alone decides a property, and how its states read in the user's words.
+//! Facts about a model that the text of a verdict needs: which positions of the keys on the ring
+//! the model covers, whether the scenario's `setup` steps alone decide a property, and how to
+//! describe a state with the user's names.
 
 use crate::model::placements::Placements;
 use crate::rules::ClusterModel;

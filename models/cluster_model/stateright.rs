@@ -138,8 +138,9 @@ impl Judged for ClusterModel {
     }
 }
 
-/// An actor of a plain `ActorModel`. Another crate cannot implement [`Judged`] for that model,
-/// because the model's type belongs to Stateright. It implements this trait instead.
+/// Lets another crate say which properties are false in a state of a plain `ActorModel`. That crate
+/// cannot implement [`Judged`] for the model, because the model's type belongs to Stateright (the
+/// orphan rule). It implements this trait for its actor instead.
 pub trait JudgedActor: Actor<Msg: Ord, Timer: Ord> {
     /// The properties of `model` that are false in `state`.
     fn false_at(model: &ClusterModel, state: &ActorModelState<Self>) -> Violated;

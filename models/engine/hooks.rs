@@ -1,5 +1,6 @@
-//! What a program and a state space can tell every search: how to free memory, and which states are
-//! skipped.
+//! Two hooks into the search. With `RELEASE_MEMORY`, a program tells every search how to return
+//! freed memory to the system. With `HIDES_STATES`, a state space marks the states whose steps jump
+//! over intermediate states.
 
 use crate::Duty;
 use std::sync::OnceLock;

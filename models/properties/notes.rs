@@ -1,4 +1,5 @@
-//! The facts of a run that only some scenarios need.
+//! Extra records in the history of a run, such as the kind of each failure. Only some scenarios
+//! need them.
 
 use crate::bounded_history::{Ghost, Puts};
 use alloc::collections::{BTreeMap, BTreeSet};

@@ -184,8 +184,9 @@ pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), Scen
     take_down(scenario, &named).map_err(|it| table.problem_with(key, it))
 }
 
-/// Whether a node is in the zone `name`. A text means that zone even if it looks like a number or
-/// a node, because some providers call their zones 1, 2 and 3.
+/// Whether some node of `scenario` is in a zone called `name`. If so, the string `name` in `down`
+/// means that zone, even if it looks like a node's number or name. Some providers call their zones
+/// 1, 2 and 3.
 fn is_zone(scenario: &Scenario, name: &str) -> bool {
     scenario.placement.zones.iter().any(|zone| plain(zone) == plain(name))
 }

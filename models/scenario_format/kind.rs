@@ -73,7 +73,7 @@ named! {
         Suspect = "suspect",
         /// Tombstones or a hint expire.
         Expire = "expire",
-        /// A timer of a user's variant fires.
+        /// A timer fires that a user's variant of the protocol has set.
         Custom = "variant-timer",
     }
 }
@@ -91,7 +91,8 @@ impl<T: Deref<Target: HasKind>> HasKind for T {
 }
 
 impl Kind {
-    /// The kinds of action of the shipped protocol.
+    /// The kinds of action of the standard protocol: all kinds except `Custom`, which only a user's
+    /// variant of the protocol has.
     pub const SHIPPED: &[Kind] = Kind::ALL.split_at(Kind::Custom as usize).0;
 
     /// The kind of an action of the cluster model.
@@ -180,7 +181,8 @@ impl Kind {
             Kind::Suspect => cluster.nodes > 1 && may(Fault::Suspicion),
             Kind::Expire => scenario.expiry.is_on(),
             Kind::Repeat => may(Fault::RepeatedPut),
-            // Only a variant has custom timers, and a scenario does not say whether a variant runs.
+            // Only a user's variant of the protocol has custom timers, and a scenario does not say
+            // whether the nodes run a variant.
             Kind::Custom => false,
         }
     }

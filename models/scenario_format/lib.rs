@@ -246,7 +246,8 @@ pub struct Scenario {
     /// The initial members, and the membership changes that operators make. If `None`, all nodes
     /// are members for the whole run.
     pub membership: Option<Membership>,
-    /// The `after` clauses. In each pair, the first task starts only when the second has ended.
+    /// The `after` clauses, which order the clients' requests and the operators' commands
+    /// (*tasks*). In each pair, the first task starts only when the second has ended.
     pub waits: Vec<(Task, Task)>,
     /// The faults that may happen.
     pub faults: Faults,

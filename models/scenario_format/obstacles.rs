@@ -26,8 +26,9 @@ impl Scenario {
             tier: _,
             questions: _,
             spelling: _,
-            // These fields select models and goals, and do not change what a step does. An outcome
-            // is searched in a separate model, which never uses symmetry.
+            // These fields select the models and the goals of a check, and do not change what a
+            // step does. A line of `[outcomes]` is checked in a separate model, which never uses
+            // the symmetry reduction.
             search: _,
             f: _,
             reaches: _,
@@ -36,7 +37,8 @@ impl Scenario {
             sought: _,
             // This field is set only together with `late_puts`.
             only_late_put: _,
-            // Each shortcut has its own conditions on these fields.
+            // This function ignores these fields. Each shortcut (the abstraction, the symmetry
+            // reduction and the plain actor model) has its own conditions on them.
             schedule: _,
             batches: _,
             cart: _,
@@ -51,7 +53,8 @@ impl Scenario {
             faults,
         } = self;
         let Faults {
-            // Each shortcut has its own conditions on these fields too.
+            // This function also ignores the fields marked `_` here. Each shortcut, such as the
+            // abstraction, has its own conditions on them.
             budgets: _,
             total: _,
             restored_disks: _,

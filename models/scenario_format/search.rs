@@ -19,8 +19,9 @@ pub struct SearchBounds {
     pub keys: Option<Keys>,
     /// The only clock skew that a check tries.
     pub clocks: Option<Clocks>,
-    /// Whether the file says `numbering = "old"`, which stored traces may do. With that numbering,
-    /// the owners of a few keys are not n0, n1 and so on.
+    /// Whether the file says `numbering = "old"`, as the scenario in a stored trace may do. The
+    /// model normally numbers the nodes so that the first key's preference list is n0, n1 and so
+    /// on. With the old numbering, a few keys get a preference list in another order.
     pub has_old_numbering: bool,
 }
 

@@ -11,8 +11,9 @@ pub struct FaultSwitch {
     /// What a verdict prints for this switch, when it lists the faults that were checked.
     pub meaning: &'static str,
     field: Field,
-    /// The field that records an explicit `off`. Only some switches have one: a check also tries
-    /// their behaviour if the file does not mention them, and `off` forbids that.
+    /// The field of `Faults` that records an explicit `off`. Only some switches have such a field.
+    /// If the file does not mention one of these switches, a check also tries the scenario with the
+    /// switch on. An explicit `off` forbids that extra search.
     exclusion: Option<Field>,
 }
 

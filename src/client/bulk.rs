@@ -253,8 +253,9 @@ impl Bulk {
         Ok((absent.union(&self.lost).count() < holders.into()).then_some(copies))
     }
 
-    /// Asks the members that are not absent whether they have kept their disks since the cluster
-    /// was last whole. Returns those that do not confirm it: they report a loss, or give no answer.
+    /// Asks each member that is not in `absent` whether it has kept its disk since the cluster was
+    /// last *whole* (all members healthy, and their replicas in agreement). Returns the members
+    /// that do not confirm this: they report a loss, or give no answer.
     fn lost_disks(&mut self) -> Result<BTreeSet<NodeId>> {
         let (nonce, mut lost) = (rand::random(), BTreeSet::from_iter(self.members().into_keys()));
         // A cluster that has always had only N members has no fallbacks, and so no hints to lose.
@@ -436,9 +437,9 @@ fn membership_at(caller: &mut Caller, node: SocketAddr) -> Option<(Arc<Membershi
 }
 
 impl Bulk {
-    /// Returns the addresses at which this connection contacts the members. They distinguish a cluster that was
-    /// restored from a backup from its original, whereas the addresses in the layout are the same in
-    /// both.
+    /// Returns the addresses at which this connection contacts the members. These addresses tell a
+    /// cluster that was restored from a backup apart from the original cluster. The addresses in
+    /// the layout cannot do that, because both clusters have the same layout.
     pub fn called_by(&self) -> Vec<SocketAddr> {
         self.members().into_values().flatten().collect()
     }

@@ -48,8 +48,9 @@ impl Read {
             if deletes.is_empty() && are_fallbacks(replicas))
     }
 
-    /// Returns whether only fallbacks answered, whatever they had. The owners may have further
-    /// values, which a write with this read's context does not replace.
+    /// Returns whether only fallback nodes answered this read, whether or not they found a value.
+    /// The key's owners may then have further values, which a write with this read's context does
+    /// not replace.
     pub fn misses_owners(&self) -> bool {
         matches!(self, Read::Found { replicas, .. } | Read::NotFound { replicas, .. } if are_fallbacks(replicas))
     }

@@ -27,8 +27,9 @@ pub struct Put {
     /// delete without a context, the client first reads the key, and uses that context.
     pub context: Option<Context>,
     /// Request ids that this put's id must exceed, so that a reader can tell which of two siblings
-    /// was written later. The put also gets a higher sequence number than each of these ids. Its
-    /// id does not pass an id whose time is too far in the future, because nodes would refuse it.
+    /// was written later. The put also gets a higher sequence number than each of these ids. There
+    /// is one exception: the put's id does not exceed an id whose time is too far in the future,
+    /// because nodes would then refuse the put.
     pub after: Vec<RequestId>,
 }
 

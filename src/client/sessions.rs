@@ -19,9 +19,11 @@ pub(super) struct Sessions {
     /// For each node that has reported forgotten sessions, the highest forgotten session id. The
     /// entry is removed once the affected sessions of the node's group have been replaced.
     forgotten: BTreeMap<SocketAddr, ClientId>,
-    /// Whether the present batch of puts has ids to exceed (`Put::after`). Such puts have their own
-    /// sessions. Other puts would otherwise inherit their sequence numbers, and a Redis gateway
-    /// would take these for timestamps (`src/tools/redis_gateway/order.rs`).
+    /// Whether a put of the current batch must get a higher id than certain earlier puts
+    /// (`Put::after`). Such batches use separate sessions, because their sequence numbers can jump
+    /// to the timestamps that a Redis gateway uses as sequence numbers. In a shared session, later
+    /// ordinary puts would continue from such a number, and the gateway would mistake their numbers
+    /// for timestamps (`src/tools/redis_gateway/order.rs`).
     pub(super) is_ordered: bool,
 }
 

@@ -39,8 +39,9 @@ pub(super) struct Known {
     pub(super) membership: Arc<Membership>,
     view: View,
     /// The ring that serves gets. During a layout change, this is the old or the new ring,
-    /// depending on the phase. The client routes puts by it too, because its owners are the safe
-    /// coordinators.
+    /// depending on the phase. The client routes puts by this ring too. If a node that does not own
+    /// the key in this ring coordinates a strict put, a replica that loses its disk may refill
+    /// without that put.
     ring: Ring,
 }
 

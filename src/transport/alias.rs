@@ -40,8 +40,8 @@ impl PingFor {
         question | random & LOW_BITS
     }
 
-    /// Reads from a ping's nonce which name the sender wants. Returns `None` if the nonce encodes
-    /// no such request.
+    /// Reads from a ping's nonce whether the sender asks for the node's alias or for its id.
+    /// Returns `None` if the nonce encodes neither request.
     pub fn of(nonce: u64) -> Option<PingFor> {
         match nonce & !LOW_BITS {
             ASKS_FOR_ALIAS => Some(PingFor::Alias),

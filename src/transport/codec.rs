@@ -74,8 +74,9 @@ pub(crate) const ACKNOWLEDGED_AHEAD: u16 = 256;
 /// frames.
 pub(crate) const SHARES: u64 = 1 << 63;
 
-/// A sender sets this bit in its message ids to announce that it can read [`Frame::Outline`]. Nodes
-/// of release 0.1.7 send outlines only to peers that set this bit.
+/// A sender sets this bit in its message ids to announce that it can read [`Frame::Outline`], which
+/// carries the hash of a large object in place of the object. Nodes of release 0.1.7 send that
+/// frame only to peers that set this bit.
 pub(super) const OUTLINES: u64 = 1 << 62;
 
 /// The maximum number of frames in one datagram. This limits traffic amplification: one forged
@@ -161,7 +162,8 @@ pub enum Frame {
         after: Option<Key>,
     },
     /// Tells a node that has reported [`LOST_DISK`](crate::status::LOST_DISK) that the sender has
-    /// just seen the cluster whole. The answer is [`Frame::Obeyed`].
+    /// just found the cluster *whole*: all members are healthy, and their replicas agree. The node
+    /// may then forget the loss. The answer is [`Frame::Obeyed`].
     SeenWhole {
         nonce: u64,
     },

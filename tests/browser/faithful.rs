@@ -89,7 +89,8 @@ pub(crate) fn typed_text() {
     }
     send(&mut page, "get", "", &values.join(" and "));
 
-    // Enter submits the form while its field keeps the focus.
+    // Submit the form of the reply as the Enter key would: while its input field still has the
+    // focus.
     page.value(
         "{ const field = one('#replies input'); field.focus(); field.form.requestSubmit(); }",
     );

@@ -1,4 +1,4 @@
-//! Tests the verbs that check, explore and explain a scenario.
+//! Tests the subcommands that check, explore and explain a scenario.
 
 mod check;
 mod delays;

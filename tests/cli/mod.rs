@@ -1,4 +1,5 @@
-//! Tests the help, the input and the signals of the command, and the verbs that compute without a cluster.
+//! Tests the help, the input and the signal handling of `dynamo`, and the subcommands that need no
+//! cluster.
 
 mod cluster_tables;
 mod first_hour;

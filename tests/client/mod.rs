@@ -1,4 +1,4 @@
-//! Tests the client library, its verbs and the Redis gateway against real nodes.
+//! Tests the client library, the subcommands that use it, and the Redis gateway against real nodes.
 
 mod cart;
 mod export;

@@ -174,7 +174,8 @@ fn the_choices_of_a_policy() {
     for (key, choices) in Policy::DECISIONS {
         let entry = source.split("\n\n").find(|entry| entry.contains(&format!(" \"{key}\": ")));
         let comment = comment(entry.expect(key), "// ");
-        // A canary of a test is not a known bug of the museum, so the manual omits it.
+        // A *canary* is a wrong choice that exists only to show that some test can fail. It is not
+        // in the museum of known bugs, so the manual omits its decision.
         if comment.contains(" Canary:") {
             continue;
         }

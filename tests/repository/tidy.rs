@@ -120,7 +120,8 @@ fn banned_words(source: &Source) -> Vec<String> {
         return Vec::new();
     }
     let at = |word: &&str| -> Vec<String> {
-        // Every Serde serializer must declare the methods for floats, which only copy their bytes.
+        // `f32` and `f64` are banned in the core, but every Serde serializer must declare methods
+        // for them. Allow the line that declares these methods, which only copy a float's bytes.
         let is_of_serde = |line: &usize| source.lines[line - 1].trim() == FLOATS_OF_SERDE;
         let lines = source.mentions(word).into_iter().filter(|line| !is_of_serde(line));
         lines.map(|line| format!("{}:{line}: {word} in the core", source.path)).collect()

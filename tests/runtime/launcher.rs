@@ -398,7 +398,9 @@ fn a_write_with_a_named_context_replaces_only_what_that_get_has_read() {
     assert_eq!(with_context(&["put", "cart", "new"]), (Some(0), "stored\n".into()));
     assert_eq!(user.values("cart"), ["new", "other"]);
 
-    // This get outputs nothing because of the siblings, so it must also discard the earlier context.
+    // The first get below saves a context in the file. The second get, without `--json`, prints no
+    // value because the key has siblings. So it must discard the saved context, and the delete and
+    // the put that name the file must fail.
     with_context(&["get", "cart", "--json"]);
     assert_eq!(with_context(&["get", "cart"]).0, Some(2));
     assert_eq!(with_context(&["delete", "cart"]).0, Some(1));

@@ -36,10 +36,10 @@ pub(crate) fn puts(cluster: &Cluster, node: usize, key: usize) -> bool {
     cluster.client(node).put(&Key::from(&*key.to_string()), "v".into(), None).is_ok()
 }
 
-/// Starts the founder n0 with `flags` while all other nodes are down. If it refuses requests, the
-/// operator wrongly confirms its layout. It then believes that it is still the only member, and
-/// acknowledges puts alone. Asserts that the cluster has all these puts after the other nodes have
-/// returned.
+/// Starts n0, the cluster's first member, with `flags` while all other nodes are down. n0 must have
+/// an outdated layout in which it is the only member. If n0 waits for a confirmation of that
+/// layout, the operator wrongly confirms it. n0 then acknowledges puts alone. Asserts that the
+/// cluster has all these puts after the other nodes have returned.
 fn assert_puts_survive(mut cluster: Cluster, flags: &[&str]) {
     JOINERS.for_each(|node| cluster.kill(node));
     cluster.spawn(0, flags);

@@ -1,4 +1,5 @@
-//! Tests the verbs that load, torture, replay and audit real nodes.
+//! Tests the subcommands that put load on real nodes, inject faults into them, replay traces on
+//! them and audit them.
 
 pub(crate) mod audit;
 mod audit_answers;

@@ -91,8 +91,9 @@ struct Watched<M: Model> {
     properties: Vec<Property<M>>,
     until: Until,
     signals: Arc<Signals>,
-    /// The limit on states, with the hashes of the states so far. Stateright's own count can only
-    /// be polled, so a search that relied on it would stop at a different state each time.
+    /// The limit on unique states, and the hashes of the states seen so far. This wrapper counts
+    /// the states itself, because Stateright's own count can only be polled. A search that polled
+    /// that count would stop at a different state in each run.
     counted: Option<(u64, Mutex<HashSet<u64>>)>,
 }
 

@@ -27,8 +27,9 @@ pub fn on_actors(
     limits: Limits,
     report: Report<'_>,
 ) -> (Exploration<Action>, Option<Vec<Property>>) {
-    // Skip Stateright's search if it can decide none of the properties. Our engine would have to
-    // search the same states again.
+    // Skip Stateright's search if all the properties are about convergence or availability.
+    // Stateright cannot prove these properties, so our engine would have to search the same states
+    // again.
     let needs_stateright = asked.iter().any(|it| !it.is_about_continuations());
     let Some(order) = order.filter(|_| needs_stateright) else {
         return (by_our_engine(&actors, asked, limits, report), None);

@@ -19,15 +19,18 @@ use std::sync::{Arc, OnceLock};
 /// A state of an [`ActorCluster`](crate::model::ActorCluster).
 #[derive(Clone)]
 pub struct ActorState {
-    /// The actors, the messages in flight, the clients and the faults so far, as numbers.
+    /// The actors, the messages in flight, the clients and the faults so far, in compact form: each
+    /// part is stored as an index into `tables`.
     pub(crate) packed: PackedState,
-    /// The tables that say what these numbers stand for.
+    /// The shared tables that map the indexes in `packed` to the parts of the state.
     pub(crate) tables: Arc<Packed>,
-    /// The same state in full. Most states of a search never need it.
+    /// The state `packed` in its expanded form, computed on first use. Most states of a search
+    /// never need this form.
     pub(crate) unpacked: OnceLock<Box<State>>,
     /// The clients' calls and answers, if a property reads them.
     pub(crate) history: Option<Hashed<History>>,
-    /// The background messages so far, if the search lets them repeat.
+    /// The set of background messages (those that belong to no client request) that the run has
+    /// sent so far. Present only if the search lets such messages arrive any number of times.
     pub(crate) background: Option<Background>,
     /// The protocol mechanisms (such as read repair) that were used. A mechanism from the
     /// scenario's `reaches` is in the set if the last step used it. A mechanism from

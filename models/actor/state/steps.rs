@@ -32,7 +32,8 @@ impl NodeRunner for Steps {
         let node = match (host.up(), event) {
             (Some(node), _) => node.id(),
             (None, Event::Start(node, _)) => *node,
-            // These events at a stopped node do not depend on the node's id.
+            // The node is stopped, so `host` does not give its id. A crash or a disk loss has the
+            // same result for every id, so use 0.
             (None, Event::Crash | Event::LoseDisk) => NodeId(0),
             (None, Event::Flush) => return Some((host.clone(), Effects::default())),
             (None, _) => return None,
@@ -59,8 +60,9 @@ impl Steps {
         }
     }
 
-    /// Translates `event` into Stateright's action, and into the time and the kind of start that
-    /// the actor sees. Prepares `state` for that action.
+    /// Translates `event` into Stateright's action, and into a `Machine`: the inputs that the actor
+    /// cannot compute itself, such as the time and whether a start is the node's first. Also
+    /// prepares `state` for the action, for example by putting the message into its network.
     fn action_for(
         &self,
         node: NodeId,

@@ -12,7 +12,9 @@ use dynamo_protocol::inspect::stale_cache;
 use dynamo_protocol::membership::Command;
 use dynamo_protocol::message::AnyLayout;
 
-/// The most confirmations that one copy receives. That is enough for all stages of a change.
+/// The maximum number of confirmations that `breach_in_a_change` delivers to one copy of a node. A
+/// confirmation is a peer's gossip that it has finished the current stage of a layout change. This
+/// number is enough for all stages of a change.
 const MAX_CONFIRMATIONS: usize = 24;
 
 impl ClusterModel {

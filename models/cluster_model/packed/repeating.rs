@@ -54,18 +54,22 @@ struct MessageSet {
 }
 
 impl Repeating {
-    /// Whether this model can show that `model` has no violation of `property`. `None` stands for
-    /// an invariant that a user has written, or for an outcome.
+    /// Whether a search with repeating background messages can prove `property` for `model`. Pass
+    /// `None` for an invariant that a user has written, or for a line of the scenario's
+    /// `[outcomes]`.
     pub fn applies(model: &ClusterModel, property: Option<Property>) -> bool {
         let scenario = model.scenario();
-        // With these features the protocol assumes that no message is very late, so the model
-        // would be sound but would raise false alarms.
+        // With the features below, the protocol assumes that no message is very late. Repeating
+        // messages can be arbitrarily late, so the search would report violations that the scenario
+        // does not allow.
         let bounds_lateness = scenario.cluster.reap
             || scenario.expiry.is_on()
             || scenario.faults.disk_check
             || scenario.membership.is_some();
-        // `unique-dots` and an outcome's conditions on the nodes read the messages in flight. They
-        // would miss the messages in the set, so this model cannot decide them.
+        // This model cannot decide convergence or availability, which depend on the future of a
+        // run. Nor can it decide `unique-dots`, or the conditions on the nodes in a line of
+        // `[outcomes]`. These two read the messages in flight, and would miss the background
+        // messages, which this model keeps in a separate set.
         let is_hidden = |it: Property| it.is_about_continuations() || it == Property::UniqueDots;
         !bounds_lateness
             && !property.is_some_and(is_hidden)
@@ -80,7 +84,8 @@ impl Repeating {
         Repeating { packed, sets, stored, has_overflowed }
     }
 
-    /// Whether some set has exceeded [`MAX_BACKGROUND_MESSAGES`]. The search then shows nothing.
+    /// Whether some set of background messages has exceeded [`MAX_BACKGROUND_MESSAGES`]. Messages
+    /// are then missing from that set, so the search proves nothing.
     pub fn has_overflowed(&self) -> bool {
         self.has_overflowed.load(Relaxed)
     }
@@ -106,8 +111,8 @@ impl Repeating {
             set = caches.larger_sets.answer(key([set, packet.number, 0, 0]), larger);
             false
         });
-        // An idle step of one node can enable idle steps of the others, so go round until no node
-        // adds a message.
+        // An idle step only sends background messages. These messages can enable idle steps of
+        // other nodes, so visit the nodes in turn until no node adds a message to the set.
         let nodes = self.packed.model.scenario().cluster.nodes;
         let (mut node, mut unchanged) = (0, 0);
         while unchanged < nodes {
@@ -119,7 +124,8 @@ impl Repeating {
     }
 
     /// Returns the actions of `state`: those of the full model, and the delivery of any message of
-    /// `set` that can arrive. Idle steps are left out.
+    /// `set` that can arrive. Omits the *idle* steps, which only send background messages, because
+    /// `split` has already added their messages to `set`.
     pub fn actions(&self, state: &PackedState, set: Background) -> Vec<PackedAction> {
         let (packed, mut actions) = (&self.packed, Vec::with_capacity(32));
         let caches = &mut *packed.caches.mine();
@@ -149,9 +155,11 @@ impl Repeating {
         self.sets[set.number].packets.iter().map(|packet| &**self.packed.envelope(packet.number))
     }
 
-    /// Tries each message of `set` for `node`, and each of its timers for anti-entropy and handoff.
-    /// Returns `set` with what the idle steps send, and the deliveries that are not idle. The idle
-    /// steps ignore partitions, which only adds messages.
+    /// Tries the delivery of each message in `set` to `node`, and each of that node's timers for
+    /// anti-entropy and handoff. A step is *idle* if it only sends background messages. Returns
+    /// `set` extended by the messages of the idle steps, and the list of the deliveries that are
+    /// not idle. Idle steps are taken even across a partition, which can only add messages to the
+    /// set.
     fn steps_of(
         &self,
         caches: &mut Caches,
@@ -188,7 +196,8 @@ impl Repeating {
         caches.background_steps.answer(read, || steps)
     }
 
-    /// Returns what `action` sends, if the step is idle.
+    /// Returns the messages that `action` sends if the step is *idle*, which means that it does
+    /// nothing but send background messages. Otherwise returns `None`.
     fn idle(
         &self,
         caches: &mut Caches,
@@ -199,8 +208,8 @@ impl Repeating {
         sent.iter().all(|packet| self.is_background(*packet)).then_some(sent)
     }
 
-    /// Returns the number of the set that has the messages of `set` and `new`. A full set stays as
-    /// it is.
+    /// Returns the number of the set that has the messages of `set` and `new`. Returns `set` itself
+    /// if the new set would exceed `MAX_BACKGROUND_MESSAGES`.
     fn with(&self, set: u32, new: impl IntoIterator<Item = Packet>) -> u32 {
         let mut packets = self.sets[set].packets.clone();
         packets.extend(new);

@@ -1,4 +1,5 @@
-//! What a packed model has seen in all its searches, even in steps that a search has discarded.
+//! Counters and flags that a packed model accumulates over all its searches. They also cover the
+//! steps that a search has computed and then discarded.
 
 use super::Packed;
 use crate::model::space::{DEVIATED, FALSE_REFUSAL};

@@ -59,7 +59,8 @@ impl Model {
 struct Parser<'a> {
     tokens: Tokens<'a>,
     model: Model,
-    /// The symbols that the first `read_axioms` axioms of the model read.
+    /// The symbols that occur in the axioms examined so far (the model's first `read_axioms`
+    /// axioms). No action may assign these symbols.
     fixed: BTreeSet<SymbolId>,
     read_axioms: usize,
 }

@@ -28,8 +28,10 @@ pub(super) struct Horizon {
 /// The horizons before and after a step, for one key.
 pub(super) type Horizons = [Vec<Horizon>; 2];
 
-/// Like `Step::check_from`, for a node whose store keeps horizons. `is_beyond(store, peer, name)`
-/// must say whether the store created the record `name` after its horizon for `peer`.
+/// Like `Step::check_from`, for a node whose store keeps horizons. The *horizon* for a refilling
+/// peer is the moment at which the node sent that peer its first page of data.
+/// `is_beyond(store, peer, name)` must say whether the store created the record `name` after the
+/// horizon for `peer`.
 pub fn check_with_horizons<S: Store>(
     step: &Step<'_>,
     layouts: Option<Layouts>,

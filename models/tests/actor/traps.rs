@@ -69,7 +69,8 @@ fn drop_copy(node: &mut Node<Disk>) -> Effects {
     Effects::default()
 }
 
-/// Counts its calls on the node's disk, and returns true in the `nth` call.
+/// Returns true only the `nth` time that it is called for `node`. The count of calls is stored on
+/// the node's disk, in the session record of a made-up client.
 fn is_call(nth: u64, node: &mut Node<Disk>) -> bool {
     let name = RecordKey::Session(ClientId(777));
     let calls = if let Some(Record::Session(calls)) = node.store().get(&name) { calls } else { 0 };

@@ -41,8 +41,8 @@ fn each_wrong_decision_is_shown() {
     let exhibits = museum().worlds;
     let chosen = exhibits.iter().flat_map(|exhibit| exhibit.broken.cluster.policy.unsafe_choices());
     let chosen: BTreeSet<(&str, &str)> = chosen.collect();
-    // The decisions listed here need no exhibit. Their wrong choices are canaries: they exist to
-    // show that some other test can fail.
+    // The decisions listed here need no exhibit (a scenario in the museum of known bugs). Their
+    // wrong choices are canaries: they exist to show that some other test can fail.
     for (decision, choices) in Policy::DECISIONS.iter().filter(|it| {
         ![
             "new-keys",

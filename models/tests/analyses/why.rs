@@ -177,8 +177,10 @@ fn each_wrong_choice_of_the_museum_has_words_and_a_bug_that_makes_it() {
     }
 }
 
-/// With the bug E7, the full model has no counterexample to `converges` within 40,000 states. A
-/// search with one delay needs only about 3,000 states for it.
+/// A *neighbour* is the scenario with one change. Here the change adds E7 from the museum of known
+/// bugs: two layouts with one version count as the same. A search of the full model does not find
+/// the counterexample to `converges` within 40,000 states. A search that allows only one delay
+/// finds it in about 3,000 states.
 #[test]
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn a_neighbour_is_refuted_although_its_full_model_exceeds_the_limit() {

@@ -280,7 +280,9 @@ fn a_bound_without_heartbeats_says_what_it_leaves_out() {
     );
     let reaping = asking(reaping, Property::NoLostWrite);
     let longer = Check::new(&reaping).limits(up_to(80_000)).run().unwrap();
-    // The progress does not count the first, short try, because a longer try repeats it.
+    // Count the states that the check visits before its search with heartbeats, so that the second
+    // check below can be stopped there. Skip the first search, a short try: the progress reports do
+    // not count it, because a longer try repeats it.
     let before = longer.searches().iter().skip(1).take_while(|it| it.kind != "heartbeats");
     let states: u64 = before.filter(|it| it.kind != "walks").map(|it| it.states).sum();
     let report = Check::new(&reaping).limits(up_to(80_000));

@@ -66,7 +66,9 @@ fn a_cause_names_no_fault_that_the_violation_can_do_without() {
     assert!(words.contains("No fault is needed"), "{words}");
 }
 
-/// `dynamo check` skips the variations of its built-in scenarios, because they change no verdict.
+/// A check normally also tries *variations* of a scenario, such as skewed clocks or a late put.
+/// `dynamo check` skips them for its built-in scenarios. This test shows that they would change no
+/// verdict there.
 #[test]
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn each_built_in_scenario_excludes_the_variations_that_would_change_a_verdict() {

@@ -15,7 +15,8 @@ fn content(envelope: &Envelope) -> impl Ord + use<> {
     (envelope.from, envelope.to, envelope.view, envelope.message.clone())
 }
 
-/// Whether `offered`, an action with repeating messages, does what `action` does in the full model.
+/// Whether the action `offered` of the model with repeating background messages does the same as
+/// the action `action` of the full model.
 fn is_twin(action: &Action, offered: &Action) -> bool {
     match (action, offered) {
         (Action::Deliver(sent) | Action::Duplicate(sent), Action::Deliver(other))
@@ -53,7 +54,8 @@ fn follow(
         if possible.is_empty() {
             return Ok(step);
         }
-        // A second draw makes faults rarer, so that they also come late in a run.
+        // If the first random action is a fault, draw once more. That makes faults rarer, so a run
+        // does not use up its fault budget in its first steps.
         let mut draw = || &possible[random.random_range(0..possible.len())];
         let action = Some(draw()).filter(|action| !action.is_fault()).unwrap_or_else(draw);
         let follows = |offered: &Action| is_twin(action, offered) && may_follow(offered);

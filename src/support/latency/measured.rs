@@ -112,8 +112,9 @@ fn delay(&Sample { line, cell, number, .. }: &Sample<'_>, separators: &Separator
     })
 }
 
-/// Returns the cells of the column of delays, the names of the table's sections, and the number of
-/// comments below the heading. Skips these comments and repeated headings.
+/// Parses the rows of a table of measured delays. Returns the cells of the delay column, the names
+/// of the table's sections, and the number of comment lines below the heading. Comment lines and
+/// repeated headings give no cells.
 fn samples<'a>(
     text: &'a str,
     layout: &Layout<'a>,

@@ -1,5 +1,5 @@
-//! Builds the WebAssembly engine of the offline page. Used by `src/tools/cli/build.rs` for the feature
-//! `page`, and by `dynamo web --output` in a clone.
+//! Builds the WebAssembly engine of the offline web page. `src/tools/cli/build.rs` uses this module
+//! for the feature `page`. `dynamo web --output` uses it when it runs in a clone of the repository.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -11,8 +11,9 @@
 //! frames name a node by its ordinary id.
 //!
 //! An address can also pass from one node to another. The new node drops the messages for the old
-//! one. Otherwise it would store a rollback counter that was not meant for it, and later make the
-//! sender's disk look like a backup.
+//! one. Otherwise it could store a *rollback counter* that was meant for the old node. A sender's
+//! neighbours store these counters, and the sender compares them with its disk after a restart. A
+//! wrong counter could make that disk look like an old backup.
 //!
 //! The id of an addressed frame has these bits. The tag is derived from the node's id or alias.
 //!

@@ -105,7 +105,8 @@ pub struct Endpoint {
     /// The encryption state. If set, all datagrams in both directions must be encrypted.
     pub encryption: Option<Box<Encryption>>,
     pub counters: Counters,
-    /// Whether `counters` also has the bytes of the queued frames, by their kind.
+    /// Whether the endpoint adds the size of each frame that it queues to `counters`. There is one
+    /// byte counter for each kind of frame.
     pub counts_bytes: bool,
     /// Whether to drop a member's message that has no stamp (the id of the sender's cluster). A
     /// node that runs a variant of the protocol sets this. Without a stamp, it cannot know whether

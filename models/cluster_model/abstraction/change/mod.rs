@@ -44,7 +44,8 @@ use dynamo_scenario::{Property, Scenario};
 /// Whether the coarse form of the abstraction can check `property` in a scenario that changes the
 /// layout (one with `[membership]`).
 pub(super) fn can_judge(scenario: &Scenario, property: Property) -> bool {
-    // The coarse form ignores the order of gossip, on which the end of a lasting fault depends.
+    // A lasting fault may end only when no operator can give a command. That moment depends on the
+    // order of gossip, which the coarse form ignores. So exclude lasting faults.
     Class::of(property) == Class::Safety
         && property != Property::NoFalseFailure
         && !scenario.faults.lasting

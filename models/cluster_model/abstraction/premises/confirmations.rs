@@ -55,7 +55,9 @@ impl Abstraction {
                     let real = self.followed(&heard, event);
                     errors.extend(self.is_reached(&start.host, postponed, &gossip, &real).err());
                 }
-                // The order of `paths` depends on the timing of threads, so compare by content.
+                // Keep the longest gossip sequence in `fullest`. Break ties by the hash of the
+                // resulting node state, because the order of `paths` depends on the timing of
+                // threads.
                 let rank = (path.len(), fingerprint(&heard.host));
                 if rank > fullest.0 {
                     fullest = (rank, gossip);

@@ -73,9 +73,10 @@ impl Step<'_> {
     /// layout that serves reads. That is unsafe: a replica that acknowledges the put and loses its
     /// disk while the put is open may then refill without that put.
     ///
-    /// Two cases are allowed. A put may stay open from the previous stage, until the node reports
-    /// that it has finished the last stage. And while data moves, a peer that knows of the last
-    /// stage may forward a put to a new owner.
+    /// Three cases are allowed. A put that was already open may stay open, until the node gossips
+    /// that it has finished its stage of the layout change. In the phase `Moving`, a peer that is
+    /// already in the phase `Reading` may forward a put to a new owner. And the rule does not apply
+    /// if W is 1 in all layouts.
     fn coordinates_unasked(&self, layouts: &Layouts, key: &Key) -> bool {
         let read = match layouts.view.phase {
             Phase::Settled => return false,
