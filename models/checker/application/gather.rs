@@ -114,7 +114,9 @@ impl Gatherer<'_, '_> {
         let (listing, bounds) = self.list_within(self.any_answers(), bounds, FEW_REPLIES)?;
         self.decide(&listing)?;
         let mut impossible = self.open_goals();
-        impossible.retain(|goal| !listing.meeting.contains_key(goal));
+        // A goal that is missing from an incomplete listing may still be possible.
+        let is_complete = listing.stopped.is_none() && !listing.is_cut && !listing.lacks_failures;
+        impossible.retain(|goal| is_complete && !listing.meeting.contains_key(goal));
         let (basis, after_a_failure) = (Basis::AnyStore, BTreeSet::new());
         Ok(Gathered { listing, bounds, basis, impossible, after_a_failure })
     }
