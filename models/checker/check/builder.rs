@@ -495,6 +495,7 @@ impl<'a> Check<'a> {
             is_quick: self.is_quick || (is_unlimited && self.variant.changes_the_protocol()),
             is_test: self.is_test,
             is_brief: self.brief_states.is_some(),
+            is_depth_first: self.chosen_engine().is_depth_first(),
             first_states: first_states(scenario, self.is_test),
             ..Query::new(scenario, deadline)
         }

@@ -45,6 +45,17 @@ pub enum Engine {
 }
 
 impl Engine {
+    pub(super) fn is_depth_first(self) -> bool {
+        match self {
+            Engine::Dynamo => false,
+            Engine::DynamoDfs => true,
+            #[cfg(feature = "stateright")]
+            Engine::StaterightBfs => false,
+            #[cfg(feature = "stateright")]
+            Engine::StaterightDfs => true,
+        }
+    }
+
     /// Whether this engine can check `property` on the given model (`encoding`). Always true for
     /// the actor model, because our own engine then checks every property that Stateright cannot
     /// check.

@@ -173,6 +173,22 @@ fn a_limit_ends_depth_first_too() {
     }
 }
 
+#[test]
+fn only_a_breadth_first_engine_calls_its_counterexample_a_shortest_one() {
+    let file = format!("{}/scenarios/versions/versions-vector-clock.toml", models!());
+    let scenario = Scenario::load(file).unwrap();
+    for (engine, may_be_longer) in [
+        (Engine::Dynamo, false),
+        (Engine::StaterightBfs, false),
+        (Engine::DynamoDfs, true),
+        (Engine::StaterightDfs, true),
+    ] {
+        let report = Check::new(&scenario).engine(engine).run().unwrap();
+        let run = report.properties().iter().find_map(|finding| finding.trace.as_ref()).unwrap();
+        assert_eq!(run.may_be_longer, may_be_longer, "{engine:?}");
+    }
+}
+
 mod stateright {
     use super::*;
     use dynamo_models::check::{CheckError, Finding, Report};

@@ -112,6 +112,8 @@ pub(crate) struct Query<'a> {
     /// missed heartbeats. The check then skips the optional searches that would only shorten that
     /// list.
     pub(crate) is_brief: bool,
+    /// Whether the full model is searched depth-first, which need not find a shortest run.
+    pub(crate) is_depth_first: bool,
     /// Whether the bounded searches with missed heartbeats also let a restarted node check its
     /// disk. A counterexample that they find then belongs to a slightly different model.
     pub(crate) checks_disks: bool,
@@ -167,6 +169,7 @@ impl<'a> Query<'a> {
             takes_shortcuts: true,
             is_quick: false,
             is_brief: false,
+            is_depth_first: false,
             checks_disks: true,
             reports_premises: false,
         }

@@ -143,9 +143,8 @@ impl Query<'_> {
             }
             Goal::User { .. } => plain(&run.model),
         };
-        // A search of only some runs may have missed a shorter run. A run from a search of the full
-        // model counts as shortest, which is certain only if that search was breadth-first.
-        trace.may_be_longer = found_by != Method::Exhaustive;
+        // Only a breadth-first search of the full model is sure to find a shortest run.
+        trace.may_be_longer = found_by != Method::Exhaustive || self.is_depth_first;
         Ok(trace)
     }
 
