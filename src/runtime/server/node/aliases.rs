@@ -9,7 +9,6 @@
 //! again.
 
 use super::Server;
-use dynamo_protocol::config::DurabilityMode;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::store::{Record, RecordKey};
 use dynamo_transport::alias::{INTRODUCTION, PingFor, alias_of, is_same_node};
@@ -23,10 +22,8 @@ use std::time::Duration;
 /// again.
 const ANNOUNCE_FOR: Duration = Duration::from_secs(2);
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Aliases {
-    /// A random number that differs for each process of this node.
-    process: u64,
     /// When this process last computed its alias, the id that a put must carry to be applied here.
     /// The alias changes whenever the node may have forgotten which puts it has applied.
     since: Duration,
@@ -34,10 +31,6 @@ pub(super) struct Aliases {
 }
 
 impl Aliases {
-    pub(super) fn new(process: u64) -> Aliases {
-        Aliases { process, since: Duration::ZERO, of_members: BTreeMap::new() }
-    }
-
     /// Drops the cached alias of `member`, because the member may have restarted. The next put that
     /// is forwarded to `member` then asks for the alias again.
     pub(super) fn forget(&mut self, member: NodeId) {
@@ -46,9 +39,10 @@ impl Aliases {
 }
 
 impl Server {
-    /// Computes this node's alias from its incarnation, which changes when the disk is lost or
-    /// restored. The node has no alias while it checks whether its disk is an old backup, because
-    /// that check can change the incarnation.
+    /// Computes this node's alias from its incarnation. The incarnation changes whenever the disk
+    /// may lack records: after a crash, and when the disk is lost or restored. The node has no
+    /// alias while it checks whether its disk is an old backup, because that check can change the
+    /// incarnation.
     pub(super) fn renew_alias(&mut self) {
         self.endpoint.alias = None;
         if self.node.is_verifying() {
@@ -59,11 +53,7 @@ impl Server {
         else {
             return;
         };
-        // With buffered writes, any crash can lose the record of applied puts, although the
-        // incarnation stays the same. In that mode, each process therefore gets a new alias.
-        let is_durable = self.config.settings().durability == DurabilityMode::Durable;
-        let lifetime = if is_durable { incarnation.0 } else { self.aliases.process };
-        self.endpoint.alias = Some(alias_of(self.node.id(), lifetime));
+        self.endpoint.alias = Some(alias_of(self.node.id(), incarnation.0));
         self.aliases.since = self.now.at;
     }
 

@@ -207,8 +207,7 @@ impl<S: Store> Server<S> {
         let slow = Duration::from_millis(lengths.gossip_ms);
         let first = now.at + slow.mul_f64(chance(&mut random));
         let book = AddressBook::new(node.id(), me.address.parse().ok(), founders);
-        let process = random.next_u64();
-        let mut endpoint = Endpoint::new(process, queue_bytes);
+        let mut endpoint = Endpoint::new(random.next_u64(), queue_bytes);
         (endpoint.node, endpoint.trusted) = (Some(node.id()), Some(book.trusted()));
         let timeout = Duration::from_millis(lengths.request_timeout_ms);
         let detector = Detector::new(timeout, random.next_u64(), now.at);
@@ -251,7 +250,7 @@ impl<S: Store> Server<S> {
             retries: BTreeMap::new(),
             detector,
             repeats: Repeats::new(&lengths),
-            aliases: Aliases::new(process),
+            aliases: Aliases::default(),
             founders: Founders::new(slow, now.at),
             reception: Default::default(),
             missed_layout: Default::default(),
