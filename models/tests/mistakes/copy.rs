@@ -36,8 +36,8 @@ const PARTS: [&str; 9] = [
     "docs",
 ];
 
-/// Returns the source files in which bugs can be planted: those of the protocol core, of the node
-/// around it (the server), of the transport, of the client, and of the state-space reductions. Tests are excluded.
+/// Returns the source files in which bugs can be planted: those of the protocol core, the server,
+/// the transport, the client, the state-space reductions and the check. Tests are excluded.
 pub(crate) fn sources(workspace: &Path) -> Vec<(String, String)> {
     let parts = [CORE, REDUCTIONS, SERVER, TRANSPORT, CLIENT, CHECK].concat();
     let files = parts.into_iter().map(|folder| walk(&workspace.join(folder)));
@@ -176,6 +176,12 @@ impl Copy {
         })
     }
 
+    /// Enables the planted bug `mistake`, and runs the tests of the transport, the server and the
+    /// client. Returns the first failure, if any.
+    pub(crate) fn unit_tests(&self, mistake: usize) -> Option<String> {
+        run(self.cargo().args(UNIT_TESTS), mistake)
+    }
+
     /// Enables the planted bug `mistake`, and runs the client library's tests in simulated time.
     /// They use the same small set of seeds as a plain `cargo test`. Returns the first failure, if
     /// any.
@@ -264,6 +270,21 @@ pub(crate) const CORE_TESTS: [&[&str]; 2] = [
 pub(crate) const REDUCTION_TESTS: [&str; 4] = ["test", "--release", "--test", "models"];
 
 const ROUND_TESTS: [&str; 6] = ["test", "--release", "-p", "dynamo-proofs", "--test", "rounds"];
+
+/// Cargo arguments that run the tests of the transport, the server and the client.
+pub(crate) const UNIT_TESTS: [&str; 11] = [
+    "test",
+    "--release",
+    "-p",
+    "dynamo-server",
+    "-p",
+    "dynamo-client",
+    "-p",
+    "dynamo-library-tests",
+    "--lib",
+    "--test",
+    "transport",
+];
 
 pub(crate) const SIMULATOR_TESTS: [&str; 4] = ["test", "--release", "--test", "simulator"];
 

@@ -28,7 +28,8 @@ impl Mistake {
     /// position in the list, from 1.
     ///
     /// `MISTAKE` is a comma-separated list of substrings, one of which must occur in the mistake's
-    /// name or mechanism. `SHARE` splits the list into shards: `SHARE=3/20` selects the numbers 3,
+    /// name or mechanism. An entry can also be the name of a [`Catcher`], such as `Simulator`.
+    /// `SHARE` splits the list into shards: `SHARE=3/20` selects the numbers 3,
     /// 23, 43 and so on.
     pub(crate) fn is_selected(&self, number: usize) -> bool {
         let wanted = std::env::var("MISTAKE").unwrap_or_default();
@@ -52,7 +53,9 @@ impl Mistake {
             Catcher::Reductions => REDUCTIONS,
             Catcher::Simulator => const { &[CORE[0], SERVER[0], TRANSPORT[0]] },
             Catcher::Verdicts => CHECK,
-            Catcher::Copies | Catcher::Library => const { &[SERVER[0], TRANSPORT[0], CLIENT[0]] },
+            Catcher::Copies | Catcher::Library | Catcher::UnitTests => {
+                const { &[SERVER[0], TRANSPORT[0], CLIENT[0]] }
+            }
             _ => CORE,
         }
     }
@@ -87,6 +90,8 @@ pub(crate) enum Catcher {
     Copies,
     /// The tests of the client library in simulated time.
     Library,
+    /// The tests of the transport, the server and the client, which simulate no cluster.
+    UnitTests,
     /// A check of one special scenario, `hidden/NAME.toml`, where `NAME` is the mistake's name.
     /// These scenarios test that no state-space reduction hides the mistake.
     Hidden,

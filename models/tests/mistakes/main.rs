@@ -17,7 +17,7 @@ mod list;
 mod refinement;
 mod weave;
 
-use copy::{CORE_TESTS, Copy, REDUCTION_TESTS, SIMULATOR_TESTS, sources};
+use copy::{CORE_TESTS, Copy, REDUCTION_TESTS, SIMULATOR_TESTS, UNIT_TESTS, sources};
 use list::{Catcher, Mistake, mistakes};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -101,7 +101,13 @@ fn every_mistake_is_noticed() {
         );
     }
     let mut found = by_check(&copy, &asked);
-    for catcher in [Catcher::Simulator, Catcher::Copies, Catcher::Library, Catcher::Verdicts] {
+    for catcher in [
+        Catcher::Simulator,
+        Catcher::Copies,
+        Catcher::Library,
+        Catcher::UnitTests,
+        Catcher::Verdicts,
+    ] {
         by_tests(&copy, catcher, &asked, &mut found);
     }
     let is_reduction = |mistake: &Mistake| mistake.caught_by == Catcher::Reductions;
@@ -227,6 +233,9 @@ fn by_tests(copy: &Copy, catcher: Catcher, asked: &[(usize, &Mistake)], found: &
     } else if catcher == Catcher::Library {
         copy.build(&[&SIMULATOR_TESTS[..], &["--no-run"]].concat());
         Copy::simulate_library
+    } else if catcher == Catcher::UnitTests {
+        copy.build(&[&UNIT_TESTS[..], &["--no-run"]].concat());
+        Copy::unit_tests
     } else if catcher == Catcher::Verdicts {
         copy.build(&[&REDUCTION_TESTS[..], &["--no-run"]].concat());
         Copy::verdicts

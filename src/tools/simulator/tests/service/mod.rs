@@ -67,9 +67,8 @@ fn seeds(quick: u64) -> std::ops::Range<u64> {
 #[test]
 fn one_faulty_node_and_a_lossy_network_are_invisible() {
     let mut wrong = Vec::new();
-    // Two seeds are always added as regression tests. Seed 201 loses a get, and also a fragment of
-    // the layout that the client has requested. Seed 216 loses one get three times, and earlier
-    // losses must not make the client wait longer before it repeats that get.
+    // The seeds 201 and 216 are always added, because each has shown a bug in how the client
+    // repeats a lost get.
     for seed in seeds(24).chain([201, 216]) {
         let findings = Story::run(seed);
         if findings != Findings::default() {
