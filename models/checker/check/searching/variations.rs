@@ -1,4 +1,4 @@
-//! Tests the verdicts that have no run in *variations* of their scenario: with other owners of the
+//! Tests each "holds" and "never" again in *variations* of its scenario: with other owners of the
 //! key, with clocks that disagree, and with a put that arrives after its client has given up.
 //!
 //! Real clusters have all three, so a run that one of these searches finds becomes the verdict.
