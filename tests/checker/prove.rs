@@ -85,9 +85,9 @@ fn installed_z3_proves_nothing_from_a_contradiction_or_a_broken_axiom() {
         ("export action t = { assume [a] false; ensure false }", 1, "t.satisfiable fails"),
         ("axiom [a] p export action t = { require [b] ~p; ensure false }", 1, "t.satisfiable"),
         ("export action go = { assume [a] false; p := true }", 1, "go.satisfiable fails"),
-        ("axiom [a] p export action go = { p := false }", 1, "go.a fails"),
-        ("axiom [a] p after init { p := false }", 1, "init.a fails"),
-        ("axiom [a] p export action go = { p := true }", 0, "Proved: all 2"),
+        ("axiom [a] p export action go = { p := false }", 64, "an axiom reads it"),
+        ("axiom [a] p after init { p := false }", 64, "an axiom reads it"),
+        ("axiom [a] p export action go = { ensure p }", 0, "Proved: all 2"),
     ] {
         let model = format!("relation p {text} export action easy = {{ ensure true }}");
         fs::write(folder.path().join("mine.ivy"), model).unwrap();

@@ -5,8 +5,8 @@
 //! every action preserves every invariant, provided that all invariants held before. Third, each
 //! theorem follows from the invariants.
 //!
-//! Every obligation assumes the axioms. So an action that assigns a symbol of an axiom must preserve
-//! that axiom too.
+//! Every obligation assumes the axioms. They stay true, because the parser refuses a model that
+//! assigns a symbol of an axiom.
 
 use super::heirs;
 use crate::ivy::{Action, Assignment, Claim, Expr, Formula, Model, Operator, Quantifier};
@@ -69,8 +69,7 @@ impl Model {
         }
         let is_changed = |it: &&Claim| before.formula(&it.formula) != after.formula(&it.formula);
         let invariants = self.invariants.iter().filter(|it| self.is_init(action) || is_changed(it));
-        let open = self.axioms.iter().filter(is_changed).chain(invariants);
-        open.map(|invariant| obligation(Some(invariant), &invariant.formula)).collect()
+        invariants.map(|invariant| obligation(Some(invariant), &invariant.formula)).collect()
     }
 
     /// Returns SMT assertions that are satisfiable if `action` is enabled in some state that
