@@ -109,6 +109,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "a-refill-that-begins-anew-sets-no-timers",
             "a-sloppy-put-does-not-follow-up",
             "a-lap-over-the-tombstones-never-starts-again",
+            "swap-reply-inclusion-reversed",
         ],
     ),
     (
@@ -292,6 +293,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "an-exchange-timer-ends-during-a-sweep",
             "no-write-is-indexed-during-a-sweep",
             "a-clean-first-batch-needs-no-cleanup",
+            "rehomed-hint-skips-this-node",
+            "cleanup-judged-by-first-batch",
             "a-restart-forgets-that-the-layout-is-unconfirmed",
             "any-other-layout-is-the-next-one",
             "only-an-acknowledgement-continues-the-scan-of-hints",
