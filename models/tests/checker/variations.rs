@@ -88,3 +88,43 @@ fn a_lasting_fault_does_not_end_with_the_put_that_it_leaves_in_doubt() {
                 outcomes = { 'c0.1 = failed, c0.2 = stored' = '?' }";
     assert_eq!(concluded(&scenario(cluster, "put k@0, put k@0", rest)).0, Status::Unreachable);
 }
+
+/// Checks an outcome in which the first get misses the value that the second get finds, which needs
+/// a late put. `last` is the ending of the third get, which goes through `contact`.
+fn with_a_late_put(nodes: u8, faults: &str, (contact, last): (u8, &str)) -> Status {
+    let cluster = format!(
+        "nodes = {nodes}, n = {nodes}, r = 2, w = {nodes}, quorum = 'strict', anti-entropy = 'off'"
+    );
+    let clients = format!("put k@0, get k@0, get k@0, get k@{contact}");
+    let line = format!("c0.2 = none, c0.3 = v1, c0.4 = {last}");
+    let rest = format!("faults = {{ {faults} }}\noutcomes.'{line}' = '?'");
+    let (status, variation, _) = concluded(&scenario(&cluster, &clients, &rest));
+    assert_eq!(variation, (status == Status::Reached).then_some(Variation::LatePut));
+    status
+}
+
+#[test]
+fn a_lasting_fault_hides_no_put_that_is_late_through_another_fault() {
+    let faults = "timeouts = 1, crashes = 1, lasting = 'on'";
+    assert_eq!(with_a_late_put(2, faults, (0, "v1")), Status::Reached);
+}
+
+/// Each of these faults can leave the put in doubt, but a full disk cannot make a get fail.
+#[test]
+fn a_put_is_late_through_the_fault_that_the_rest_of_the_run_does_not_need() {
+    for needed in ["timeouts", "crashes"] {
+        let faults = format!("{needed} = 1, full-disks = 1");
+        assert_eq!(with_a_late_put(2, &faults, (0, "failed")), Status::Reached, "{needed}");
+    }
+    // One fault cannot make the put late and the get fail too.
+    for faults in ["timeouts = 1", "timeouts = 1, full-disks = 1, total = 1"] {
+        assert_eq!(with_a_late_put(2, faults, (0, "failed")), Status::Unreachable, "{faults}");
+    }
+}
+
+#[test]
+fn a_put_may_be_late_with_each_choice_of_the_node_that_is_down() {
+    for contact in [1, 2] {
+        assert_eq!(with_a_late_put(3, "down = 1", (contact, "v1")), Status::Reached, "{contact}");
+    }
+}

@@ -1,0 +1,214 @@
+//! Searches for runs in which a put arrives after its client has given up (a *late put*).
+//!
+//! A put may be late only if the scenario's own faults can leave it *in doubt*, so that it ends as
+//! "maybe applied". The model makes a put late through a lost answer. So the search takes the faults
+//! that leave the put in doubt out of the budgets, and allows one lost answer in their place. The
+//! late put then does not come on top of all the scenario's faults.
+//!
+//! Different faults can leave a put in doubt, and each choice leaves other faults for the rest of
+//! the run. The verdict covers late puts only after a search for each choice, in each placement of
+//! the keys.
+
+use super::follow_ups::{FollowUp, holding};
+use super::variations::{asking_what_holds, note_covered};
+use crate::check::assumptions::{can_fail_a_put, puts_that_may_be_late};
+use crate::check::space::SearchSpace;
+use crate::check::{Report, Status, Variation};
+use crate::scenario::{ClientOutcome, Fault, FaultCounts, Faults, Keys, Scenario, Versioning};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The most states of each search in this file.
+const STATES: u64 = 60_000;
+
+/// The index of a client, and the index of a put in that client's script.
+type Put = (usize, usize);
+
+/// The ways in which the faults of a scenario can leave one put in doubt.
+struct Doubts {
+    /// Each entry has the faults of one run in which the put ends as "maybe applied".
+    faults: Vec<FaultCounts>,
+    /// Whether every such run has at least the faults of one entry. False if a search for these
+    /// runs has hit a limit.
+    is_complete: bool,
+}
+
+impl FollowUp<'_> {
+    /// Tries late puts on each verdict of `space` that has no run.
+    pub(super) fn late_puts(
+        &mut self,
+        report: &mut Report,
+        space: &Arc<SearchSpace>,
+    ) -> Option<()> {
+        let mut scenario = asking_what_holds(report, space)?;
+        let puts = puts_that_may_be_late(space.scenario());
+        // With dotted versions, a late put is just one more concurrent write, which every property
+        // allows. A late put also cannot cause an outcome that a property (a lemma) rules out. That
+        // argument uses the ideal store, a specification without nodes, whose runs already include
+        // late puts.
+        let is_harmless = scenario.cluster.versioning == Versioning::Dotted
+            && holding(report, space).all(|one| one.line().is_none() || one.lemma.is_some());
+        if puts.is_empty() || scenario.faults.excludes_late_puts || is_harmless {
+            return None;
+        }
+        if scenario.faults.left(FaultCounts::default())[Fault::LostAnswer] > 0 {
+            scenario.faults.late_puts = true;
+            let changed = self.check_late(report, space, &scenario)?;
+            note_covered(Variation::LatePut, &[changed], report, space);
+            return Some(());
+        }
+        let mut checked = Vec::new();
+        let mut is_complete = space.placed.missed == 0;
+        let mut is_too_large = false;
+        for placement in distinct_placements(space) {
+            for &put in &puts {
+                let placed = pinned(asking_what_holds(report, space)?, placement);
+                let doubts = self.doubts(report, space, &placed, put)?;
+                is_too_large |= !doubts.is_complete;
+                for used in doubts.least(&placed.faults) {
+                    // A lost answer cannot stand for a lasting fault, because the fault would then
+                    // end with the put.
+                    if placed.faults.lasting && has_lasting_kind(used) {
+                        is_complete = false;
+                        continue;
+                    }
+                    let undecided = pinned(asking_what_holds(report, space)?, placement);
+                    let changed =
+                        self.check_late(report, space, &with_late(undecided, put, used))?;
+                    let mut statuses = changed.findings.iter().map(|finding| finding.status);
+                    is_too_large |= statuses.any(|status| status == Status::Inconclusive);
+                    checked.push(changed);
+                }
+            }
+            // The other placements have about as many states, so their searches would not end
+            // either. The verdict then says that late puts were not fully checked.
+            if is_too_large && !checked.is_empty() {
+                break;
+            }
+        }
+        if is_complete && !is_too_large {
+            note_covered(Variation::LatePut, &checked, report, space);
+        }
+        Some(())
+    }
+
+    /// Finds the sets of faults with which `put` can end as "maybe applied" in `scenario`. After
+    /// each run that it finds, it searches again with fewer faults of each kind that this run uses.
+    fn doubts(
+        &mut self,
+        report: &mut Report,
+        space: &Arc<SearchSpace>,
+        scenario: &Scenario,
+        (client, index): Put,
+    ) -> Option<Doubts> {
+        let mut doubting = scenario.clone();
+        let request = format!("c{client}.{}", index + 1);
+        let line = format!("{request} != stored, {request} != refused");
+        doubting.set_outcomes([(ClientOutcome::parse(&line, &doubting).ok()?, true)]);
+        doubting.expect.clear();
+
+        let mut doubts = Doubts { faults: Vec::new(), is_complete: true };
+        let mut untried = vec![scenario.faults.budgets];
+        let mut tried = BTreeSet::new();
+        while let Some(budgets) = untried.pop() {
+            doubting.faults.budgets = budgets;
+            if !tried.insert(budgets) || !can_fail_a_put(&doubting) {
+                continue;
+            }
+            let doubted = self.check_changed(report, space, ("put-in-doubt", STATES), &doubting)?;
+            let Some(run) = &doubted.findings[0].trace else {
+                doubts.is_complete &= doubted.findings[0].status.has_no_run();
+                continue;
+            };
+            let (in_setup, in_all) = (run.model.initial().spent, run.before(run.steps.len()).spent);
+            let mut used = FaultCounts::default();
+            for &kind in Fault::ALL {
+                // A run with missed heartbeats can have more suspicions than the budget allows.
+                used[kind] = in_all[kind].min(budgets[kind]).saturating_sub(in_setup[kind]);
+                if used[kind] > 0 {
+                    let mut fewer = budgets;
+                    fewer[kind] = in_setup[kind] + used[kind] - 1;
+                    untried.push(fewer);
+                }
+            }
+            doubts.faults.push(used);
+        }
+        Some(doubts)
+    }
+
+    /// Checks `scenario`, which has late puts. A run that this check finds becomes the verdict.
+    fn check_late(
+        &mut self,
+        report: &mut Report,
+        space: &Arc<SearchSpace>,
+        scenario: &Scenario,
+    ) -> Option<Report> {
+        let changed = self.check_changed(report, space, ("late-puts", STATES), scenario)?;
+        self.adopt_runs(Variation::LatePut, &changed, report, space);
+        Some(changed)
+    }
+}
+
+impl Doubts {
+    /// Returns the sets of faults that are worth a search with a late put. It omits a set if another
+    /// one leaves at least the same part of `allowed` for the rest of the run. The sets without
+    /// faults that can last come first, so that such a set is kept if two leave the same part.
+    fn least(mut self, allowed: &Faults) -> Vec<FaultCounts> {
+        self.faults.sort_by_key(|used| (has_lasting_kind(*used), used.total()));
+        let mut least: Vec<FaultCounts> = Vec::new();
+        for used in self.faults {
+            let is_better = |other: &FaultCounts| {
+                other.total() <= used.total() && allowed.left(used).is_within(allowed.left(*other))
+            };
+            if !least.iter().any(is_better) {
+                least.push(used);
+            }
+        }
+        least
+    }
+}
+
+/// Whether `faults` has a kind that lasts until the clients have finished, if the scenario says
+/// `lasting`.
+fn has_lasting_kind(faults: FaultCounts) -> bool {
+    use Fault::{Crash, DiskLoss, FullDisk, OneWayPartition, Partition};
+    [Crash, DiskLoss, Partition, OneWayPartition, FullDisk].iter().any(|kind| faults[*kind] > 0)
+}
+
+/// Returns the scenarios of the models of `space` that differ in the owners of the keys or in the
+/// down nodes. It omits those that differ only in their clocks, because each check tries all clocks.
+fn distinct_placements(space: &SearchSpace) -> Vec<&Scenario> {
+    let mut distinct: Vec<&Scenario> = Vec::new();
+    for model in &space.placed.models {
+        let scenario = model.scenario();
+        let is_alike = |other: &&Scenario| {
+            other.clients == scenario.clients
+                && other.faults.down.chosen() == scenario.faults.down.chosen()
+        };
+        if !distinct.iter().any(is_alike) {
+            distinct.push(scenario);
+        }
+    }
+    distinct
+}
+
+/// Returns `scenario` with the owners of the keys and the down nodes of `placement`. A put may end
+/// as "maybe applied" in only some placements.
+fn pinned(mut scenario: Scenario, placement: &Scenario) -> Scenario {
+    scenario.clients = placement.clients.clone();
+    scenario.search.keys = Some(Keys::Pinned);
+    scenario.faults.down = placement.faults.down.chosen();
+    scenario
+}
+
+/// Returns `scenario` with a lost answer that makes `put` late, in place of the faults `used`.
+fn with_late(mut scenario: Scenario, put: Put, used: FaultCounts) -> Scenario {
+    let faults = &mut scenario.faults;
+    for &kind in Fault::ALL {
+        faults.budgets[kind] -= used[kind];
+    }
+    faults.budgets[Fault::LostAnswer] = 1;
+    faults.total = faults.total.map(|total| total.saturating_sub(used.total()) + 1);
+    faults.late_puts = true;
+    Scenario { only_late_put: Some(put), ..scenario }
+}
