@@ -79,3 +79,18 @@ fn the_packed_model_finds_a_dot_that_names_two_puts() {
     let found = model.search(&[Property::UniqueDots], Limits::default(), &mut |_| true);
     assert!(found.trace(Property::UniqueDots).is_some());
 }
+
+/// A late put enters the network in a client's step, and its delivery is a client's request. No
+/// scenario of the suite has such steps.
+#[test]
+fn the_packed_model_takes_the_steps_of_late_puts() {
+    for versioning in ["dotted", "vector-clock", "last-writer-wins"] {
+        for fault in ["crashes", "duplicates", "partitions", "timeouts"] {
+            let cluster = format!("nodes = 3, n = 2, r = 1, w = 2, versioning = '{versioning}'");
+            let rest = format!("faults = {{ late-puts = 'on', lost-answers = 2, {fault} = 1 }}");
+            let scenario = crate::scenario(&cluster, "put k, get k, put k; put k", &rest);
+            let model = ClusterModel::new(&scenario).expect("a model");
+            assert_eq!(walk(&format!("{versioning}, {fault}"), &model, 1_000), 1_000);
+        }
+    }
+}
