@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `invariants.rs` | decides after which steps each invariant is evaluated, and implements the simple invariants |
 //! | `busy_changes.rs` | applies the events of a layout change to copies of a node with an open request |
+//! | `restarts.rs` | restarts copies of a node, after a crash or a clean stop |
 //! | `shown.rs`, `members.rs` | extracts the copies that properties read; decides how former members count |
 //! | `no_lost_write.rs` | `no-lost-write` and `durable-f` |
 //! | `convergence.rs` | whether the replicas agree, for `converges` and `can-converge` |
@@ -22,5 +23,6 @@ mod no_lost_write;
 pub(crate) mod outcomes;
 pub(crate) mod refinement;
 pub(crate) mod refusals;
+mod restarts;
 mod rivals;
 pub(crate) mod shown;

@@ -10,8 +10,8 @@ use crate::state::event::{Deviation, Event, Handled};
 use crate::state::{Disk, Host};
 use dynamo_proofs::refinement::{Outside, Step};
 use dynamo_proofs::{NodeStep, Reaping, Work, check_with_horizons, idle_work};
-use dynamo_protocol::door::{Start, Timer};
-use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
+use dynamo_protocol::door::Timer;
+use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::inspect::{stale_cache, votes};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::store::{Record, RecordKey, Store as _};
@@ -38,10 +38,11 @@ pub(crate) fn check_comparable(scenario: &Scenario) -> Result<(), Problem> {
     Err(Problem::new(problem, "ask for other properties"))
 }
 
-/// Returns `model` with three extra checks in `refines`, which are too slow for an exhaustive search:
+/// Returns `model` with four extra checks in `refines`, which are too slow for an exhaustive search:
 ///
 /// - A node's cached values must equal freshly computed ones.
 /// - After each disk write, a restart from that disk must set the timers for all unfinished work.
+/// - After a clean stop, a node that hears from no neighbour must begin a new incarnation.
 /// - A node with an open request must keep its invariants through each event of a layout change.
 pub fn auditing_steps(model: ClusterModel) -> ClusterModel {
     // Start with an empty cache of node steps. A cached step includes the result of its refinement
@@ -102,18 +103,13 @@ impl ClusterModel {
         if is_of_request && let Some(breach) = self.breach_in_a_change(&handled.host) {
             return Some(format!("leaves a request open, with which {breach}").into());
         }
+        if let Event::Start(..) = event
+            && let Some(breach) = self.breach_after_a_clean_stop(&handled.host)
+        {
+            return Some(breach);
+        }
         let has_new_disk = !writes.is_empty() || *event == Event::Flush;
         has_new_disk.then(|| self.idle_after_restart(&handled.host, node.id()))?
-    }
-
-    /// Crashes and restarts a copy of `host`, even if the scenario allows no crash. Returns a
-    /// violation if the restarted node has unfinished work for which it has set no timer.
-    fn idle_after_restart(&self, host: &Host, node: NodeId) -> Option<Deviation> {
-        let (crashed, _) = host.after(self.config(), &Event::Crash)?;
-        let restart = Event::Start(node, Start::Restart { latest: ClientId(0) });
-        let (restarted, _) = crashed.after(self.config(), &restart)?;
-        let breach = self.idle_work(&restarted).first()?.breach();
-        Some(format!("writes a disk on which a restart {breach}").into())
     }
 
     pub(super) fn idle_work<'a>(&self, host: &'a Host) -> Vec<Work<'a>> {
