@@ -120,6 +120,24 @@ fn a_context_outlives_a_restart_but_not_its_cluster() {
     cluster.succeeds("put k newer --context second");
 }
 
+#[test]
+fn a_get_saves_its_context_over_no_other_kind_of_file() {
+    let cluster = Cluster::start_plan(&patient(3));
+    cluster.succeeds("put k value");
+    let file = cluster.folder().join("notes");
+    fs::write(&file, "my notes").unwrap();
+    let said = cluster.exits(64, "get k --context notes");
+    assert!(said.contains("notes holds no context"), "{said}");
+    assert_eq!(fs::read_to_string(&file).unwrap(), "my notes");
+
+    // A script may name the empty file of `mktemp`, and may use one file for several keys in turn.
+    fs::write(&file, "").unwrap();
+    cluster.exits(1, "get other --context notes");
+    cluster.succeeds("get k --context notes");
+    cluster.succeeds("put k next --context notes");
+    assert_eq!(cluster.values(0, "k"), ["next"]);
+}
+
 /// Runs `dynamo status --json`, and returns the exit code and the parsed output.
 fn status(cluster: &Cluster, flags: &str) -> (i32, Value) {
     let output = cluster.command(format!("status --json {flags}").trim()).output().unwrap();

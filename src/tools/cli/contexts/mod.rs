@@ -121,6 +121,18 @@ impl Contexts {
         Ok(Some(Loaded { context: context.with_context(broken)?, origin }))
     }
 
+    /// Fails if saving a context would destroy another file of the user. The file of `--context`
+    /// may be missing or empty, or hold the context of any key.
+    pub(crate) fn check_replaceable(&self) -> Result<()> {
+        let Some(file) = self.file.as_ref().filter(|_| self.is_named) else { return Ok(()) };
+        let has_content = fs::metadata(file).is_ok_and(|found| found.is_file() && found.len() > 0);
+        let is_context = |text: String| serde_json::from_str::<ContextFile>(&text).is_ok();
+        if has_content && !read_limited(file).is_ok_and(is_context) {
+            bail!("{} holds no context; give --context another file", file.display());
+        }
+        Ok(())
+    }
+
     pub(crate) fn store_with(&self, context: &Context, origin: Origin) -> Result<()> {
         let Some(file) = &self.file else { return Ok(()) };
         let kept = ContextFile {

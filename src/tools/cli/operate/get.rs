@@ -63,6 +63,7 @@ pub(crate) fn run(args: GetArgs) -> Result<ExitCode> {
     }
     let key = Key::from(args.key.as_str());
     let contexts = args.connect.contexts(&args.key);
+    contexts.check_replaceable()?;
     contexts.forget();
     // With `--into`, save the context only if `--context` names a file. The terminal does not show
     // the values, so a later put there must not replace them. Also, the parallel jobs of a script
