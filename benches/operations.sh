@@ -83,7 +83,10 @@ find_the_rate() {
 lower_the_rate() {
   local peak used
   peak=$(ticks_of_nodes)
-  while used=$(ticks_of_nodes --rate "$rate") && ((used * 100 > peak * CPU_LOAD)); do rate=$((rate * 4 / 5)); done
+  while used=$(ticks_of_nodes --rate "$rate") && ((used * 100 > peak * CPU_LOAD)); do
+    rate=$((rate * 4 / 5))
+    ((rate > 0)) || { echo "Idle nodes use more than $CPU_LOAD % of the CPU time of the highest rate; raise CPU_LOAD." >&2 && exit 64; }
+  done
   echo "At $rate a second, the nodes use $((used * 100 / peak)) % of the CPU time of the highest rate."
 }
 # Runs the load with these flags, and prints the CPU time that the first three nodes have used for it.
