@@ -147,12 +147,7 @@ impl Model {
     }
 
     pub(crate) fn symbol(&self, name: &str) -> Option<SymbolId> {
-        // Compare the first byte before the whole name, for speed. The refinement check calls this
-        // function for every fact, and most names already differ in their first letter.
-        let first = name.as_bytes().first();
-        self.symbols
-            .iter()
-            .position(|symbol| symbol.name.as_bytes().first() == first && symbol.name == name)
+        self.symbols.iter().position(|symbol| symbol.name == name)
     }
 
     #[cfg(test)]

@@ -418,17 +418,21 @@ impl Follower<'_> {
         // Check that the node still remembers which replicas it has asked, and which puts it has
         // accepted. Some guards of the model require such a fact to be false: for example, a put
         // may be accepted only once. A node that forgot the fact could wrongly pass the guard.
-        let nodes = 0..state.universe.nodes.size();
+        let forgets = |fact: Fact| Err(format!("the node forgets {}", state.show_fact(&fact)));
         for (put, id) in self.own_puts() {
-            let pairs =
-                nodes.clone().flat_map(|node| nodes.clone().map(move |home| [put, node, home]));
             let is_open = self.claims.contains(&Fact::new("pending", &[put]));
-            let asked = pairs.filter(|_| is_open).map(|pair| Fact::new("asked", &pair));
-            let admitted =
-                (!step.is_admitted(Side::After, id)).then(|| Fact::new("admitted", &[put]));
-            let mut gone = asked.filter(|fact| !self.claims.contains(fact)).chain(admitted);
-            if let Some(fact) = gone.find(|fact| state.has(fact)) {
-                return Err(format!("the node forgets {}", state.show_fact(&fact)));
+            let nodes = if is_open { state.universe.nodes.size() } else { 0 };
+            for node in 0..nodes {
+                for home in 0..nodes {
+                    let asked = Fact::new("asked", &[put, node, home]);
+                    if state.has(&asked) && !self.claims.contains(&asked) {
+                        return forgets(asked);
+                    }
+                }
+            }
+            let admitted = Fact::new("admitted", &[put]);
+            if state.has(&admitted) && !step.is_admitted(Side::After, id) {
+                return forgets(admitted);
             }
         }
         let sent = step.sent().filter_map(|(_, message)| match message {

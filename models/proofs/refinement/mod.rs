@@ -31,6 +31,7 @@ mod change;
 mod facts;
 mod follow;
 pub(crate) mod horizons;
+mod lookup;
 pub(crate) mod reaping;
 mod sloppy;
 mod state;

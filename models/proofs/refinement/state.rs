@@ -1,9 +1,9 @@
 //! Stores the part of the abstract model's state that one node can see, and applies the model's
 //! actions to it.
 
+use super::lookup::{Symbols, Values};
 use super::words::{role, rule};
 use crate::ivy::{Action, Arguments, Element, Model, SortId, Structure, SymbolId};
-use std::collections::BTreeMap;
 
 /// The result of comparing a step with the model. The error says why the model forbids the step.
 pub(super) type Followed = Result<(), String>;
@@ -27,6 +27,7 @@ pub(super) trait Domain: Sized + 'static {
 /// A parsed model, with look-up tables that say how to evaluate each sort and symbol.
 pub(super) struct Tables<U> {
     pub(super) model: &'static Model,
+    symbols: Symbols,
     sizes: Vec<fn(&U) -> Element>,
     pub(super) meanings: Vec<Option<Meaning<U>>>,
     pub(super) is_history: Vec<bool>,
@@ -39,6 +40,7 @@ impl<U: Domain> Tables<U> {
         let symbols = || model.symbols.iter().map(|symbol| symbol.name.as_str());
         Tables {
             model,
+            symbols: Symbols::of(model),
             sizes: model.sorts.iter().map(|sort| U::size_of(sort)).collect(),
             meanings: symbols().map(U::meaning_of).collect(),
             is_history: symbols().map(|name| history.split(' ').any(|it| it == name)).collect(),
@@ -79,9 +81,7 @@ pub(super) const ANY: Element = Element::MAX;
 
 pub(super) struct State<U: Domain> {
     pub(super) universe: U,
-    /// The values of the model's relations and functions. A missing entry means 0. For a relation,
-    /// 0 is false. For a function, 0 is the first element of its result type.
-    values: BTreeMap<(SymbolId, Arguments), Element>,
+    values: Values,
     tables: &'static Tables<U>,
 }
 
@@ -93,22 +93,22 @@ impl<U: Domain> Structure for State<U> {
     fn value(&self, symbol: SymbolId, arguments: Arguments) -> Element {
         match self.tables.meanings[symbol] {
             Some(meaning) => meaning(&self.universe, arguments),
-            None => self.values.get(&(symbol, arguments)).copied().unwrap_or(0),
+            None => self.values.get(symbol, arguments),
         }
     }
 }
 
 impl<U: Domain> State<U> {
     pub(super) fn new(tables: &'static Tables<U>, universe: U) -> State<U> {
-        State { universe, values: BTreeMap::new(), tables }
+        State { universe, values: Values::with_capacity(USUAL_FACTS), tables }
     }
 
     fn symbol(&self, name: &str) -> SymbolId {
-        self.tables.model.symbol(name).expect("the map uses the model's names")
+        self.tables.symbols.find(name).expect("the map uses the model's names")
     }
 
     pub(super) fn learn(&mut self, fact: Fact) {
-        self.values.insert((self.symbol(fact.name), fact.arguments), fact.value);
+        self.values.set(self.symbol(fact.name), fact.arguments, fact.value);
     }
 
     /// Returns the value of the symbol `name` for these arguments. A derived relation is evaluated
@@ -152,10 +152,7 @@ impl<U: Domain> State<U> {
         }
         for assignment in action.assignments.iter().filter(|it| !is_history[it.symbol]) {
             for (arguments, value) in model.assigned(self, assignment, &parameters) {
-                match value {
-                    0 => self.values.remove(&(assignment.symbol, arguments)),
-                    _ => self.values.insert((assignment.symbol, arguments), value),
-                };
+                self.values.set(assignment.symbol, arguments, value);
             }
         }
         Ok(())

@@ -190,8 +190,9 @@ impl ClusterModel {
         let left = |node| Some(NodeId(node)).filter(|node| !is_down(*node));
         let nodes = (0..).zip(state.nodes.iter().zip(&state.run.epochs));
         let nodes: SmallVec<[_; 8]> = nodes.map(|(node, host)| left(node).map(|_| host)).collect();
-        let mut network: Network = self.arriving(state, down).collect();
-        network.sort_unstable_by_key(Hashed::short_hash);
+        let arriving = self.arriving(state, down).map(|envelope| envelope.long_hash());
+        let mut network: SmallVec<[_; 16]> = arriving.collect();
+        network.sort_unstable();
         network.dedup();
         fingerprint(&(nodes, network, state.run.ghost.called.len(), reaped))
     }
