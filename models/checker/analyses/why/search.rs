@@ -7,7 +7,7 @@ use super::neighbours::{remedies, risks, wrong_choices};
 use super::{Reason, Reasons, open_choices};
 use crate::check::Conclusion;
 use crate::check::planning::budgets::{
-    BOUND_SHARE, FIRST_BUDGET, GROWTH, QUICK_BUDGET, QUICK_EFFORT, effort,
+    BOUND_SHARE, FIRST_BUDGET, GROWTH, QUICK_BUDGET, QUICK_EFFORT, SHORT_TRY_SHARE, effort,
 };
 use crate::check::{Check, Deadline, Report, Status};
 use crate::cluster_model::Variant;
@@ -142,6 +142,11 @@ impl<'a> Search<'a> {
         let neighbour = choice.applied_to(&self.asking(model.scenario(), wanted)?).ok()?;
         let mut check = Check::new(&neighbour).limits(self.limits(states));
         (check.variant, check.brief_states) = (model.variant().clone(), brief_states);
+        // The short attempt on the full model rarely decides a neighbour, but takes most of its
+        // time. So a brief check gives that attempt fewer states, and turns to the abstractions.
+        if brief_states.is_some() {
+            check.short_try_share = GROWTH * SHORT_TRY_SHARE;
+        }
         self.run_check(check)
     }
 

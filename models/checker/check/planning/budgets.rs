@@ -32,6 +32,9 @@ pub(crate) const SAMPLE_SHARE: u64 = 16;
 /// The budget of states for the first search of the full model, if anti-entropy is off. That search
 /// takes under a second.
 pub(crate) const FIRST_STATES: u64 = 250_000;
+/// The first search of the full model gets its budget of states divided by this number, if a cheaper
+/// search may still decide the goal.
+pub(crate) const SHORT_TRY_SHARE: u64 = 8;
 /// The budget of states for the first search of a scenario of the built-in test suite. The largest
 /// model of the suite fits into it. It is also the largest budget of a gap search, which adds
 /// missed heartbeats and a restarted node's check of its disk.

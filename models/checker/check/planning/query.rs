@@ -4,7 +4,7 @@
 //! A *goal* is something that the check tries to find, such as a violation of a property. A *task*
 //! is a group of goals in one placement of the keys on the ring.
 
-use super::budgets::{THOROUGH_STATES, first_states};
+use super::budgets::{SHORT_TRY_SHARE, THOROUGH_STATES, first_states};
 use super::goal::Goal;
 use super::placed_models::PlacedModels;
 use super::record::Record;
@@ -100,6 +100,8 @@ pub(crate) struct Query<'a> {
     pub(crate) past: Option<Vec<Action>>,
     /// The most states that the first search of the full model may visit.
     pub(crate) first_states: u64,
+    /// The divisor for `first_states` while a cheaper search may still decide the goal.
+    pub(crate) short_try_share: u64,
     /// Whether the scenario is one of the built-in tests of the protocol code. Such a scenario is
     /// written to be small enough for the full model.
     pub(crate) is_test: bool,
@@ -165,6 +167,7 @@ impl<'a> Query<'a> {
             user_goals: UserProperties::default(),
             past: None,
             first_states: first_states(scenario, false),
+            short_try_share: SHORT_TRY_SHARE,
             is_test: false,
             takes_shortcuts: true,
             is_quick: false,
