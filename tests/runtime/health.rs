@@ -125,13 +125,15 @@ fn a_get_saves_its_context_over_no_other_kind_of_file() {
     let cluster = Cluster::start_plan(&patient(3));
     cluster.succeeds("put k value");
     let file = cluster.folder().join("notes");
-    fs::write(&file, "my notes").unwrap();
-    let said = cluster.exits(64, "get k --context notes");
-    assert!(said.contains("notes holds no context"), "{said}");
-    assert_eq!(fs::read_to_string(&file).unwrap(), "my notes");
+    for content in ["my notes", r#"["a", "b", "c"]"#] {
+        fs::write(&file, content).unwrap();
+        let said = cluster.exits(64, "get k --context notes");
+        assert!(said.contains("notes holds no context"), "{said}");
+        assert_eq!(fs::read_to_string(&file).unwrap(), content);
+    }
 
-    // A script may name the empty file of `mktemp`, and may use one file for several keys in turn.
-    fs::write(&file, "").unwrap();
+    // A script may name a blank file, and may use one file for several keys in turn.
+    fs::write(&file, "\n").unwrap();
     cluster.exits(1, "get other --context notes");
     cluster.succeeds("get k --context notes");
     cluster.succeeds("put k next --context notes");

@@ -55,6 +55,12 @@ struct ContextFile {
     stores: BTreeMap<String, u64>,
 }
 
+impl ContextFile {
+    fn decoded(&self) -> Option<Context> {
+        postcard::from_bytes(&::hex::decode(&self.context).ok()?).ok()
+    }
+}
+
 impl Contexts {
     /// Chooses the file for the context of `key`. That is the `named` file if there is one.
     /// Otherwise, if `is_kept` is true, it is this terminal's file for the key.
@@ -115,20 +121,21 @@ impl Contexts {
         if kept.key != self.key {
             bail!("{} holds the context of key {:?}; name another", file.display(), kept.key);
         }
-        let context =
-            ::hex::decode(&kept.context).ok().and_then(|bytes| postcard::from_bytes(&bytes).ok());
+        let context = kept.decoded();
         let origin = Origin { cluster: kept.cluster, stores: kept.stores };
         Ok(Some(Loaded { context: context.with_context(broken)?, origin }))
     }
 
     /// Fails if saving a context would destroy another file of the user. The file of `--context`
-    /// may be missing or empty, or hold the context of any key.
+    /// may be missing or blank, or hold the context of any key.
     pub(crate) fn check_replaceable(&self) -> Result<()> {
         let Some(file) = self.file.as_ref().filter(|_| self.is_named) else { return Ok(()) };
-        let has_content = fs::metadata(file).is_ok_and(|found| found.is_file() && found.len() > 0);
-        let is_context = |text: String| serde_json::from_str::<ContextFile>(&text).is_ok();
-        if has_content && !read_limited(file).is_ok_and(is_context) {
-            bail!("{} holds no context; give --context another file", file.display());
+        let is_replaceable = |text: String| {
+            let kept = serde_json::from_str::<ContextFile>(&text);
+            text.trim().is_empty() || kept.is_ok_and(|kept| kept.decoded().is_some())
+        };
+        if file.is_file() && !read_limited(file).is_ok_and(is_replaceable) {
+            bail!("{} holds no context; remove it, or give --context another file", file.display());
         }
         Ok(())
     }

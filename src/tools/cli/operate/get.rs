@@ -58,12 +58,12 @@ pub(crate) struct GetArgs {
 }
 
 pub(crate) fn run(args: GetArgs) -> Result<ExitCode> {
-    if let Some(folder) = &args.into {
-        make_empty(folder)?;
-    }
     let key = Key::from(args.key.as_str());
     let contexts = args.connect.contexts(&args.key);
     contexts.check_replaceable()?;
+    if let Some(folder) = &args.into {
+        make_empty(folder)?;
+    }
     contexts.forget();
     // With `--into`, save the context only if `--context` names a file. The terminal does not show
     // the values, so a later put there must not replace them. Also, the parallel jobs of a script
