@@ -119,7 +119,8 @@ impl Scenario {
     pub fn asking_as(mut self, original: &Scenario) -> Scenario {
         (self.outcomes, self.sought) = (original.outcomes.clone(), original.sought);
         let (expect, questions) = (original.expect.clone(), original.questions.clone());
-        Scenario { expect, questions, only_late_put: None, ..self }
+        self.faults.only_late_put = None;
+        Scenario { expect, questions, ..self }
     }
 
     /// Returns the conditions on the nodes' state in the `[outcomes]` line that the search looks

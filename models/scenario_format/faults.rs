@@ -246,6 +246,9 @@ pub struct Faults {
     /// Whether the file says `late-puts = "off"`. Otherwise a check tries late puts after its main
     /// search.
     pub excludes_late_puts: bool,
+    /// The only request that may lose its answer and arrive late, as the indexes of its client and
+    /// its step. One fault of `total` is reserved for that answer. Only the checker sets this field.
+    pub only_late_put: Option<(usize, usize)>,
     /// The members that are down until the clients have finished.
     pub down: Down,
     /// If true, a network partition may only cut between zones, and never splits a zone.
@@ -289,11 +292,18 @@ impl Faults {
         self.restored_disks && self.disk_check
     }
 
-    /// The budgets that remain after `spent`. All are 0 once the total is used up.
+    /// The budgets that remain after `spent`. All are 0 once the total is used up, except for the
+    /// lost answer that `only_late_put` reserves.
     #[inline]
     pub fn left(&self, spent: FaultCounts) -> FaultCounts {
-        if self.total.is_some_and(|total| spent.total() >= total) {
-            return FaultCounts::default();
+        if let Some(total) = self.total {
+            let may_be_late = spent[Fault::LostAnswer] < self.budgets[Fault::LostAnswer];
+            let reserved = u8::from(self.only_late_put.is_some() && may_be_late);
+            if spent.total() + reserved >= total {
+                let mut left = FaultCounts::default();
+                left[Fault::LostAnswer] = reserved;
+                return left;
+            }
         }
         let mut left = self.budgets;
         left.0.iter_mut().zip(spent.0).for_each(|(left, spent)| *left = left.saturating_sub(spent));

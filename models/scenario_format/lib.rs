@@ -269,9 +269,6 @@ pub struct Scenario {
     pub outcomes: Vec<OutcomeClaim>,
     /// The runs that a search of this scenario looks for. Only the checker sets this field.
     pub sought: Option<Sought>,
-    /// The only request that may lose its answer and arrive late, as the indexes of its client and
-    /// its step. Only the checker sets this field.
-    pub only_late_put: Option<(usize, usize)>,
     /// How the user wrote the scenario.
     pub spelling: Spelling,
 }
@@ -449,7 +446,6 @@ impl Scenario {
             search: SearchBounds::default(),
             outcomes: Vec::new(),
             sought: None,
-            only_late_put: None,
             spelling: Spelling::default(),
         }
     }

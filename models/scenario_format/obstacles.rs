@@ -35,8 +35,6 @@ impl Scenario {
             expect: _,
             outcomes: _,
             sought: _,
-            // This field is set only together with `late_puts`.
-            only_late_put: _,
             // This function ignores these fields. Each shortcut (the abstraction, the symmetry
             // reduction and the plain actor model) has its own conditions on them.
             schedule: _,
@@ -62,6 +60,8 @@ impl Scenario {
             skewed_clocks: _,
             excludes_skew: _,
             excludes_late_puts: _,
+            // This field is set only together with `late_puts`.
+            only_late_put: _,
             zone_cuts: _,
             lost_zone: _,
             lasting,

@@ -1,6 +1,7 @@
-//! Restarts copies of a node, to test its start on disks on which the scenario never restarts it.
+//! Restarts copies of a node, to test the code that runs at a start.
 //!
-//! A scenario allows only a few crashes, and has no clean stops at all.
+//! A scenario allows only a few crashes, and has no clean stops. Without these copies, most states
+//! of a disk would never be followed by a start.
 
 use crate::rules::ClusterModel;
 use crate::state::event::{Deviation, Event};

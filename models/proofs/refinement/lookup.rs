@@ -68,7 +68,8 @@ fn hash_of_term((symbol, arguments): &Term) -> u64 {
     scrambled(packed)
 }
 
-/// Spreads the bits of `number` over both ends of the result, because the table reads both.
+/// Makes the high and the low bits of the result depend on all of `number`. A `HashTable` chooses a
+/// slot by the low bits of a hash, and compares the high bits before it compares keys.
 fn scrambled(number: u64) -> u64 {
     let product = u128::from(number) * 0x9e37_79b9_7f4a_7c15;
     (product >> 64) as u64 ^ product as u64

@@ -109,7 +109,8 @@ fn a_lasting_fault_hides_no_put_that_is_late_through_another_fault() {
     assert_eq!(with_a_late_put(2, faults, (0, "v1")), Status::Reached);
 }
 
-/// Each of these faults can leave the put in doubt, but a full disk cannot make a get fail.
+/// A timeout, a crash and a full disk can each leave the put in doubt, but a full disk cannot make
+/// the last get fail. So the check must make the put late through the full disk.
 #[test]
 fn a_put_is_late_through_the_fault_that_the_rest_of_the_run_does_not_need() {
     for needed in ["timeouts", "crashes"] {
@@ -126,5 +127,37 @@ fn a_put_is_late_through_the_fault_that_the_rest_of_the_run_does_not_need() {
 fn a_put_may_be_late_with_each_choice_of_the_node_that_is_down() {
     for contact in [1, 2] {
         assert_eq!(with_a_late_put(3, "down = 1", (contact, "v1")), Status::Reached, "{contact}");
+    }
+}
+
+/// The node that is down leaves the put in doubt, so the late put uses none of the budgets.
+#[test]
+fn a_late_put_frees_no_fault_of_the_total_for_other_uses() {
+    let cluster = "nodes = 3, n = 3, r = 2, w = 3, quorum = 'strict', anti-entropy = 'off'";
+    let asking = |total: u8, line: &str| {
+        let faults = format!("down = [2], timeouts = 1, drops = 1, total = {total}");
+        let rest = format!("faults = {{ {faults} }}\noutcomes.'{line}' = '?'");
+        concluded(&scenario(cluster, "put k@0, get k@0, get k@0, get k@0", &rest)).0
+    };
+    assert_eq!(asking(1, "c0.2 = failed, c0.3 = failed"), Status::Unreachable);
+    assert_eq!(asking(2, "c0.2 = failed, c0.3 = failed"), Status::Reached);
+    assert_eq!(asking(1, "c0.2 = failed, c0.3 = none, c0.4 = v1"), Status::Reached);
+}
+
+#[test]
+fn a_verdict_covers_late_puts_only_if_no_second_put_can_be_late() {
+    let cluster = "nodes = 2, n = 2, r = 2, w = 2, quorum = 'strict', anti-entropy = 'off'";
+    let clients = "put a@0, put b@0, get a@0, get b@0, get a@0, get b@0";
+    for (faults, is_covered) in
+        [("timeouts = 1", true), ("timeouts = 2", false), ("timeouts = 1, lost-answers = 1", false)]
+    {
+        let rest = format!(
+            "faults = {{ {faults} }}\nsearch.keys = 'pinned'
+             outcomes.'c0.3 = none, c0.4 = none, c0.5 = v1, c0.6 = v2' = '?'"
+        );
+        let report = checked(&scenario(cluster, clients, &rest));
+        let finding = &report.outcomes()[0];
+        assert_eq!(finding.status, Status::Unreachable, "{faults}");
+        assert_eq!(finding.assumptions().is_empty(), is_covered, "{faults}");
     }
 }

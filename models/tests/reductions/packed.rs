@@ -80,8 +80,8 @@ fn the_packed_model_finds_a_dot_that_names_two_puts() {
     assert!(found.trace(Property::UniqueDots).is_some());
 }
 
-/// A late put enters the network in a client's step, and its delivery is a client's request. No
-/// scenario of the suite has such steps.
+/// The packed model caches the steps that send and deliver a late put. A cache key that lacks
+/// something that these steps read would give wrong states. No scenario of the suite has late puts.
 #[test]
 fn the_packed_model_takes_the_steps_of_late_puts() {
     for versioning in ["dotted", "vector-clock", "last-writer-wins"] {

@@ -142,7 +142,6 @@ fn any_scenario() -> impl Strategy<Value = Scenario> {
                     search: Default::default(),
                     outcomes: Vec::new(),
                     sought: None,
-                    only_late_put: None,
                     spelling: Default::default(),
                     setup: Vec::new(),
                     title,

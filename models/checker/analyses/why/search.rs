@@ -142,8 +142,8 @@ impl<'a> Search<'a> {
         let neighbour = choice.applied_to(&self.asking(model.scenario(), wanted)?).ok()?;
         let mut check = Check::new(&neighbour).limits(self.limits(states));
         (check.variant, check.brief_states) = (model.variant().clone(), brief_states);
-        // The short attempt on the full model rarely decides a neighbour, but takes most of its
-        // time. So a brief check gives that attempt fewer states, and turns to the abstractions.
+        // A check begins with a short attempt on the full model. That attempt rarely decides a
+        // neighbour, but would take most of the time of a brief check. So give it fewer states.
         if brief_states.is_some() {
             check.short_try_share = GROWTH * SHORT_TRY_SHARE;
         }

@@ -2,12 +2,13 @@
 //!
 //! A put may be late only if the scenario's own faults can leave it *in doubt*, so that it ends as
 //! "maybe applied". The model makes a put late through a lost answer. So the search takes the faults
-//! that leave the put in doubt out of the budgets, and allows one lost answer in their place. The
-//! late put then does not come on top of all the scenario's faults.
+//! that leave the put in doubt out of the budgets, and allows one lost answer of that put in their
+//! place. No run therefore needs more faults than the scenario allows.
 //!
 //! Different faults can leave a put in doubt, and each choice leaves other faults for the rest of
-//! the run. The verdict covers late puts only after a search for each choice, in each placement of
-//! the keys.
+//! the run. So each choice gets its own search, in each placement of the keys. Such a search has
+//! only one late put. If the remaining faults could make a second put late, the verdict still says
+//! that late puts were not fully checked.
 
 use super::follow_ups::{FollowUp, holding};
 use super::variations::{asking_what_holds, note_covered};
@@ -28,9 +29,19 @@ type Put = (usize, usize);
 struct Doubts {
     /// Each entry has the faults of one run in which the put ends as "maybe applied".
     faults: Vec<FaultCounts>,
-    /// Whether every such run has at least the faults of one entry. False if a search for these
-    /// runs has hit a limit.
+    /// Whether the searches have shown that the put cannot end so with other or fewer faults. False
+    /// if one of these searches has hit a limit.
     is_complete: bool,
+}
+
+/// The results of the searches with late puts so far.
+#[derive(Default)]
+struct LateSearches {
+    reports: Vec<Report>,
+    /// Whether the scenario allows a run with late puts that none of the searches includes.
+    omits_runs: bool,
+    /// Whether a search has hit a limit.
+    is_cut_short: bool,
 }
 
 impl FollowUp<'_> {
@@ -51,43 +62,61 @@ impl FollowUp<'_> {
         if puts.is_empty() || scenario.faults.excludes_late_puts || is_harmless {
             return None;
         }
-        if scenario.faults.left(FaultCounts::default())[Fault::LostAnswer] > 0 {
+        let mut searches =
+            LateSearches { omits_runs: space.placed.missed > 0, ..Default::default() };
+        // The scenario's own lost answers can make any of its puts late, so one search covers them.
+        if has_lost_answers(space) {
             scenario.faults.late_puts = true;
-            let changed = self.check_late(report, space, &scenario)?;
-            note_covered(Variation::LatePut, &[changed], report, space);
-            return Some(());
+            searches.add(self.check_late(report, space, &scenario)?);
         }
-        let mut checked = Vec::new();
-        let mut is_complete = space.placed.missed == 0;
-        let mut is_too_large = false;
         for placement in distinct_placements(space) {
             for &put in &puts {
-                let placed = pinned(asking_what_holds(report, space)?, placement);
-                let doubts = self.doubts(report, space, &placed, put)?;
-                is_too_large |= !doubts.is_complete;
-                for used in doubts.least(&placed.faults) {
-                    // A lost answer cannot stand for a lasting fault, because the fault would then
-                    // end with the put.
-                    if placed.faults.lasting && has_lasting_kind(used) {
-                        is_complete = false;
-                        continue;
-                    }
-                    let undecided = pinned(asking_what_holds(report, space)?, placement);
-                    let changed =
-                        self.check_late(report, space, &with_late(undecided, put, used))?;
-                    let mut statuses = changed.findings.iter().map(|finding| finding.status);
-                    is_too_large |= statuses.any(|status| status == Status::Inconclusive);
-                    checked.push(changed);
-                }
+                self.make_late(put, placement, &mut searches, report, space)?;
             }
-            // The other placements have about as many states, so their searches would not end
-            // either. The verdict then says that late puts were not fully checked.
-            if is_too_large && !checked.is_empty() {
+            // If a search was too large in this placement, it would be so in the others too. Go on
+            // only while no put has been late at all, because a later placement may allow that.
+            if searches.is_cut_short && !searches.reports.is_empty() {
                 break;
             }
         }
-        if is_complete && !is_too_large {
-            note_covered(Variation::LatePut, &checked, report, space);
+        if !searches.omits_runs && !searches.is_cut_short {
+            note_covered(Variation::LatePut, &searches.reports, report, space);
+        }
+        Some(())
+    }
+
+    /// Searches the runs of `placement` in which `put` is late through faults other than a lost
+    /// answer, and adds the results to `searches`. Returns `None` if no verdict is left to refute,
+    /// or if the changed scenario has no model.
+    fn make_late(
+        &mut self,
+        put: Put,
+        placement: &Scenario,
+        searches: &mut LateSearches,
+        report: &mut Report,
+        space: &Arc<SearchSpace>,
+    ) -> Option<()> {
+        let in_setup = space.model().initial().spent;
+        let undecided = |report: &Report| {
+            let mut scenario = pinned(asking_what_holds(report, space)?, placement);
+            scenario.faults.budgets[Fault::LostAnswer] = in_setup[Fault::LostAnswer];
+            Some(scenario)
+        };
+        let scenario = undecided(report)?;
+        let doubts = self.doubts(report, space, &scenario, put)?;
+        searches.is_cut_short |= !doubts.is_complete;
+        for used in doubts.least(&scenario.faults) {
+            // The search below takes the faults `used` out of the run. That is wrong for a lasting
+            // fault, because the later requests must still meet it.
+            if scenario.faults.lasting && has_lasting_kind(used) {
+                searches.omits_runs = true;
+                continue;
+            }
+            let rest = without_faults(undecided(report)?, used);
+            let may_have_second_late_put =
+                puts_that_may_be_late(&rest).iter().any(|other| *other != put);
+            searches.omits_runs |= may_have_second_late_put || has_lost_answers(space);
+            searches.add(self.check_late(report, space, &with_late_put(rest, put))?);
         }
         Some(())
     }
@@ -149,10 +178,19 @@ impl FollowUp<'_> {
     }
 }
 
+impl LateSearches {
+    fn add(&mut self, report: Report) {
+        let mut statuses = report.findings.iter().map(|finding| finding.status);
+        self.is_cut_short |= statuses.any(|status| status == Status::Inconclusive);
+        self.reports.push(report);
+    }
+}
+
 impl Doubts {
-    /// Returns the sets of faults that are worth a search with a late put. It omits a set if another
-    /// one leaves at least the same part of `allowed` for the rest of the run. The sets without
-    /// faults that can last come first, so that such a set is kept if two leave the same part.
+    /// Returns the sets of faults that are worth a search with a late put. `allowed` has the
+    /// scenario's budgets. A set is omitted if another set leaves at least as many faults of each
+    /// kind for the rest of the run. If two sets leave the same faults, a set without crashes,
+    /// partitions and disk faults is kept, because only such a set can be searched with `lasting`.
     fn least(mut self, allowed: &Faults) -> Vec<FaultCounts> {
         self.faults.sort_by_key(|used| (has_lasting_kind(*used), used.total()));
         let mut least: Vec<FaultCounts> = Vec::new();
@@ -166,6 +204,11 @@ impl Doubts {
         }
         least
     }
+}
+
+/// Whether the scenario of `space` allows a lost answer after its `setup`.
+fn has_lost_answers(space: &SearchSpace) -> bool {
+    space.scenario().faults.left(space.model().initial().spent)[Fault::LostAnswer] > 0
 }
 
 /// Whether `faults` has a kind that lasts until the clients have finished, if the scenario says
@@ -201,14 +244,22 @@ fn pinned(mut scenario: Scenario, placement: &Scenario) -> Scenario {
     scenario
 }
 
-/// Returns `scenario` with a lost answer that makes `put` late, in place of the faults `used`.
-fn with_late(mut scenario: Scenario, put: Put, used: FaultCounts) -> Scenario {
+/// Returns `scenario` with the faults `used` taken out of its budgets.
+fn without_faults(mut scenario: Scenario, used: FaultCounts) -> Scenario {
     let faults = &mut scenario.faults;
     for &kind in Fault::ALL {
         faults.budgets[kind] -= used[kind];
     }
-    faults.budgets[Fault::LostAnswer] = 1;
-    faults.total = faults.total.map(|total| total.saturating_sub(used.total()) + 1);
+    faults.total = faults.total.map(|total| total.saturating_sub(used.total()));
+    scenario
+}
+
+/// Returns `scenario` with one more lost answer, which only `put` can use to arrive late.
+fn with_late_put(mut scenario: Scenario, put: Put) -> Scenario {
+    let faults = &mut scenario.faults;
+    faults.budgets[Fault::LostAnswer] += 1;
+    faults.total = faults.total.map(|total| total + 1);
     faults.late_puts = true;
-    Scenario { only_late_put: Some(put), ..scenario }
+    faults.only_late_put = Some(put);
+    scenario
 }
