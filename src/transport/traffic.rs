@@ -116,7 +116,7 @@ fn checksum(content: impl Hash) -> u32 {
     hasher.finalize()
 }
 
-/// The prefix of the counters that [`byte_counter`] names.
+/// The prefix of the names of all counters of bytes, such as `bytes-write`.
 pub const BYTES: &str = "bytes-";
 
 /// Returns the name of the counter for the bytes of `frame`.

@@ -3,8 +3,8 @@
 //! Linux cuts one buffer into datagrams of equal length (`UDP_SEGMENT`), and joins such datagrams
 //! for the receiver (`UDP_GRO`). The datagrams on the wire are the same as without batches. Other
 //! systems get one call for each datagram, and so does a batch that a device or a route refuses.
-//! The sender of a datagram says whether it may join a batch ([`Batching`]), and [`SWITCH`] turns
-//! outgoing batches off.
+//! The sender of a datagram says whether it may join a batch ([`Batching`]), and the environment
+//! variable `DYNAMO_BATCHES` turns outgoing batches off.
 //!
 //! An encrypted ("sealed") datagram exceeds the MTU of 1,280 bytes that many tunnels have. By
 //! default, Linux forbids routers to fragment a datagram, but fragments it itself once it has
