@@ -27,11 +27,10 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::words::shortened;
 use dynamo_udp::journal::replay::Difference;
 use dynamo_udp::journal::run::{Event, Skipped};
-use humantime::format_rfc3339_millis;
+use jiff::Timestamp;
 use journals::joined;
 use refinement::Refiner;
 use std::cell::RefCell;
-use std::time::{Duration, UNIX_EPOCH};
 
 /// The maximum number of characters that are printed for one value or record.
 const MAX_TEXT: usize = 300;
@@ -155,10 +154,19 @@ pub fn short(text: String) -> String {
 
 /// Formats microseconds since 1970 as a time in UTC.
 pub fn time(us: u64) -> String {
-    // RFC 3339 cannot express times after the year 9999, so print those as a plain number.
-    if us >= 253_402_300_800_000_000 {
-        return format!("{us} µs after 1970");
+    match i64::try_from(us).map(Timestamp::from_microsecond) {
+        Ok(Ok(time)) => time.strftime("%Y-%m-%d %H:%M:%S%.3f").to_string(),
+        // A `Timestamp` cannot express a time after the year 9999.
+        _ => format!("{us} µs after 1970"),
     }
-    let time = UNIX_EPOCH + Duration::from_micros(us);
-    format_rfc3339_millis(time).to_string().replace('T', " ").replace('Z', "")
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_time_has_milliseconds_and_one_after_the_year_9999_is_a_number() {
+        assert_eq!(super::time(0), "1970-01-01 00:00:00.000");
+        assert_eq!(super::time(1_000_000_000_123_999), "2001-09-09 01:46:40.123");
+        assert_eq!(super::time(1 << 62), "4611686018427387904 µs after 1970");
+    }
 }

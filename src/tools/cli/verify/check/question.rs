@@ -10,6 +10,7 @@ use dynamo_models::scenario::{StandardScenario, refit, select_properties, zone_n
 use dynamo_protocol::ring::Member;
 use dynamo_protocol::settings::{SETTINGS, Settings};
 use dynamo_udp::config::NodeConfig;
+use jiff::{Span, SpanRelativeTo};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -287,7 +288,28 @@ pub(crate) fn bytes(text: &str) -> Result<u64, String> {
 
 /// Parses `30s`, `5m` or `1h`; a bare number is seconds.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
-    let seconds = text.parse().map(Duration::from_secs);
-    let time = seconds.or_else(|_| humantime::parse_duration(text));
+    if let Ok(seconds) = text.parse() {
+        return Ok(Duration::from_secs(seconds));
+    }
+    let time = text.parse::<Span>().and_then(|span| {
+        Duration::try_from(span.to_duration(SpanRelativeTo::days_are_24_hours())?)
+    });
     time.map_err(|_| "write a time as in 30s, 5m or 1h".into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_time_has_units_from_milliseconds_to_weeks_and_is_not_negative() {
+        let minutes = [("60", 1), ("60000ms", 1), ("60s", 1), ("5m", 5), ("5min", 5), ("0s", 0)];
+        let longer = [("1h30m", 90), ("1h 30m", 90), ("1.5h", 90), ("2d", 2880), ("1week", 10_080)];
+        for (text, minutes) in minutes.into_iter().chain(longer) {
+            assert_eq!(duration(text), Ok(Duration::from_secs(60 * minutes)), "{text}");
+        }
+        for text in ["", "soon", "-5s", "5s ago", "5x"] {
+            assert!(duration(text).is_err(), "{text}");
+        }
+    }
 }
