@@ -159,9 +159,9 @@ fn no_mutated_checkpoint_or_journal_makes_its_reader_panic() {
         let read = |file| (fs::read(&file).unwrap(), file);
         let mut samples = Vec::from_iter(files(&folder.join(name)).into_iter().map(read));
         samples.retain(|(bytes, _)| bytes.len() > 8);
-        // Two seeds are always added, because they once found bugs: a time beyond the year 9999,
-        // and an unknown property.
-        for seed in seeds(10, 500).chain([19, 79]) {
+        // Three seeds are always added, because they once found bugs: a time beyond the year 9999,
+        // an unknown property, and a path with an action that does not exist.
+        for seed in seeds(10, 500).chain([19, 79, 435]) {
             files(&folder.join(name)).iter().for_each(|file| fs::remove_file(file).unwrap());
             samples.iter().for_each(|(bytes, file)| fs::write(file, bytes).unwrap());
             let mut mutator = Mutator::new(seed);

@@ -23,12 +23,25 @@ pub(super) struct SegmentList {
 impl SegmentList {
     /// Validates a list that was read from a checkpoint. The segments' end offsets must be in
     /// order, and must not exceed the length of the file, or of `bytes` if there is no file.
+    /// The segments in `bytes` must also have their checksums. `read` tests those in a file.
     pub(super) fn is_possible(&self, folder: &Folder) -> bool {
         let length = match &self.file {
             Some(name) => std::fs::metadata(folder.path(name)).map_or(0, |file| file.len()),
             None => self.bytes.len() as u64,
         };
-        self.segments.iter().map(|(end, _)| *end).chain([length]).is_sorted()
+        let is_in_order = self.segments.iter().map(|(end, _)| *end).chain([length]).is_sorted();
+        is_in_order && (self.file.is_some() || self.bytes_have_their_checksums())
+    }
+
+    fn bytes_have_their_checksums(&self) -> bool {
+        let mut start = 0;
+        for &(end, sum) in &self.segments {
+            if xxh3_64(&self.bytes[start..end as usize]) != sum {
+                return false;
+            }
+            start = end as usize;
+        }
+        true
     }
 
     pub(super) fn bytes(&self) -> u64 {
