@@ -48,9 +48,11 @@ impl Drawn {
         let quorums = ["r = 1, w = 1", "r = 1, w = 2", "r = 2, w = 1"][pick("quorums", 3)];
         let versioning = ["dotted", "dotted", "last-writer-wins"][pick("versioning", 3)];
         let loses_an_answer = pick("faults", 3) == 0;
+        // The plain search of `direct.rs` has one clock for all nodes, so the clocks must agree.
         let setting = format!(
             "cluster = {{ nodes = 2, n = 2, {quorums}, quorum = 'strict', anti-entropy = 'off', \
-             read-repair = 'off', versioning = '{versioning}' }}\nfaults = {{ lost-answers = {} }}",
+             read-repair = 'off', versioning = '{versioning}' }}\n\
+             faults = {{ lost-answers = {}, skewed-clocks = 'off' }}",
             u8::from(loses_an_answer)
         );
         Drawn {
