@@ -2,7 +2,7 @@
 
 use super::down::{self, Down};
 use super::zones;
-use super::{Cluster, FaultSwitch, MAX_BUDGET, MAX_NODES, Problem};
+use super::{Cluster, FaultSwitch, MAX_BUDGET, MAX_CLIENTS, MAX_NODES, MAX_STEPS, Problem};
 use dynamo_protocol::named;
 use dynamo_protocol::words::listed;
 use serde::{Deserialize, Serialize};
@@ -217,6 +217,27 @@ impl fmt::Display for FaultCounts {
     }
 }
 
+/// A set of requests. Each is given by the index of its client and the index of its step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct RequestSet([[bool; MAX_STEPS]; MAX_CLIENTS]);
+
+impl RequestSet {
+    /// Whether the set has the request `step` of `client`.
+    pub fn contains(&self, client: usize, step: usize) -> bool {
+        self.0[client][step]
+    }
+}
+
+impl FromIterator<(usize, usize)> for RequestSet {
+    fn from_iter<I: IntoIterator<Item = (usize, usize)>>(requests: I) -> RequestSet {
+        let mut set = RequestSet(Default::default());
+        for (client, step) in requests {
+            set.0[client][step] = true;
+        }
+        set
+    }
+}
+
 /// The faults that a scenario allows. A kind of fault without a budget cannot happen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Faults {
@@ -246,9 +267,9 @@ pub struct Faults {
     /// Whether the file says `late-puts = "off"`. Otherwise a check tries late puts after its main
     /// search.
     pub excludes_late_puts: bool,
-    /// The only request that may lose its answer and arrive late, as the indexes of its client and
-    /// its step. One fault of `total` is reserved for that answer. Only the checker sets this field.
-    pub only_late_put: Option<(usize, usize)>,
+    /// If set, only these requests may lose their answers, and other faults cannot use up the part
+    /// of `total` that the lost answers need. Only the checker sets this field.
+    pub only_unanswered: Option<RequestSet>,
     /// The members that are down until the clients have finished.
     pub down: Down,
     /// If true, a network partition may only cut between zones, and never splits a zone.
@@ -293,12 +314,12 @@ impl Faults {
     }
 
     /// The budgets that remain after `spent`. All are 0 once the total is used up, except for the
-    /// lost answer that `only_late_put` reserves.
+    /// lost answers that `only_unanswered` reserves.
     #[inline]
     pub fn left(&self, spent: FaultCounts) -> FaultCounts {
         if let Some(total) = self.total {
-            let may_be_late = spent[Fault::LostAnswer] < self.budgets[Fault::LostAnswer];
-            let reserved = u8::from(self.only_late_put.is_some() && may_be_late);
+            let unspent = self.budgets[Fault::LostAnswer].saturating_sub(spent[Fault::LostAnswer]);
+            let reserved = if self.only_unanswered.is_some() { unspent } else { 0 };
             if spent.total() + reserved >= total {
                 let mut left = FaultCounts::default();
                 left[Fault::LostAnswer] = reserved;

@@ -61,7 +61,7 @@ impl Scenario {
             excludes_skew: _,
             excludes_late_puts: _,
             // This field is set only together with `late_puts`.
-            only_late_put: _,
+            only_unanswered: _,
             zone_cuts: _,
             lost_zone: _,
             lasting,

@@ -235,7 +235,8 @@ fn a_verdict_under_last_writer_wins_says_whether_it_needs_equal_clocks() {
 #[test]
 fn a_verdict_names_late_puts_if_a_put_can_fail() {
     for (fault, goal, is_named) in [
-        ("lost-answers", "outcomes.'c0.1 = refused, c0.2 = v1'", true),
+        ("lost-answers", "outcomes.'c0.1 = unanswered, c0.2 = none'", true),
+        ("lost-answers", "outcomes.'c0.1 = refused, c0.2 = v1'", false),
         ("lost-answers", "outcomes.'c0.1 = stored, c0.2 = none'", false),
         ("crashes", "expect.regular", true),
         ("duplicates", "expect.regular", false),

@@ -144,20 +144,49 @@ fn a_late_put_frees_no_fault_of_the_total_for_other_uses() {
     assert_eq!(asking(1, "c0.2 = failed, c0.3 = none, c0.4 = v1"), Status::Reached);
 }
 
+/// Checks `line` on two nodes that must both store each put. Asserts that late puts are fully
+/// checked, and that a run needs one.
+fn fully_checked(clients: &str, faults: &str, line: &str) -> Status {
+    let cluster = "nodes = 2, n = 2, r = 1, w = 2, quorum = 'strict', anti-entropy = 'off'";
+    let rest = format!("faults = {{ {faults} }}\nsearch.keys = 'pinned'\noutcomes.'{line}' = '?'");
+    let report = checked(&scenario(cluster, clients, &rest));
+    let finding = &report.outcomes()[0];
+    if finding.status == Status::Reached {
+        assert_eq!(report.conclusions()[0].variation, Some(Variation::LatePut), "{faults}");
+    } else {
+        assert_eq!(finding.assumptions(), [], "{faults}");
+    }
+    finding.status
+}
+
 #[test]
-fn a_verdict_covers_late_puts_only_if_no_second_put_can_be_late() {
-    let cluster = "nodes = 2, n = 2, r = 2, w = 2, quorum = 'strict', anti-entropy = 'off'";
+fn two_puts_are_late_if_the_faults_can_leave_both_in_doubt() {
     let clients = "put a@0, put b@0, get a@0, get b@0, get a@0, get b@0";
-    for (faults, is_covered) in
-        [("timeouts = 1", true), ("timeouts = 2", false), ("timeouts = 1, lost-answers = 1", false)]
+    let line = "c0.3 = none, c0.4 = none, c0.5 = v1, c0.6 = v2";
+    for faults in ["timeouts = 2", "timeouts = 1, lost-answers = 1", "partitions = 1"] {
+        assert_eq!(fully_checked(clients, faults, line), Status::Reached, "{faults}");
+    }
+    for faults in ["timeouts = 1", "lost-answers = 1", "timeouts = 2, lost-answers = 1, total = 1"]
     {
-        let rest = format!(
-            "faults = {{ {faults} }}\nsearch.keys = 'pinned'
-             outcomes.'c0.3 = none, c0.4 = none, c0.5 = v1, c0.6 = v2' = '?'"
-        );
-        let report = checked(&scenario(cluster, clients, &rest));
-        let finding = &report.outcomes()[0];
-        assert_eq!(finding.status, Status::Unreachable, "{faults}");
-        assert_eq!(finding.assumptions().is_empty(), is_covered, "{faults}");
+        assert_eq!(fully_checked(clients, faults, line), Status::Unreachable, "{faults}");
+    }
+}
+
+#[test]
+fn a_put_is_late_beside_the_lost_answer_of_a_get() {
+    let clients = "put k@0, get k@0, get k@0, get k@0, get k@0";
+    let one = "c0.2 = none, c0.3 = v1, c0.4 = unanswered";
+    let faults = "timeouts = 1, lost-answers = 1";
+    assert_eq!(fully_checked(clients, faults, one), Status::Reached);
+    assert_eq!(fully_checked(clients, &format!("{faults}, total = 1"), one), Status::Unreachable);
+    let two = format!("{one}, c0.5 = unanswered");
+    assert_eq!(fully_checked(clients, faults, &two), Status::Unreachable);
+}
+
+#[test]
+fn a_part_of_an_outcome_with_a_late_put_is_possible_too() {
+    let clients = "put k@0, get k@0, get k@0";
+    for line in ["c0.1 = unanswered, c0.2 = none, c0.3 = v1", "c0.1 = unanswered"] {
+        assert_eq!(fully_checked(clients, "timeouts = 1", line), Status::Reached, "{line}");
     }
 }

@@ -1,43 +1,58 @@
 //! Searches for runs in which a put arrives after its client has given up (a *late put*).
 //!
-//! A put may be late only if the scenario's own faults can leave it *in doubt*, so that it ends as
-//! "maybe applied". The model makes a put late through a lost answer. So the search takes the faults
-//! that leave the put in doubt out of the budgets, and allows one lost answer of that put in their
-//! place. No run therefore needs more faults than the scenario allows.
+//! Puts may be late only if the scenario's own faults can leave them *in doubt*, so that they end
+//! as "maybe applied". The model makes a put late through a lost answer. So the search takes the
+//! faults that leave the puts in doubt out of the budgets, and allows one lost answer for each of
+//! these puts in their place. No run therefore needs more faults than the scenario allows.
 //!
-//! Different faults can leave a put in doubt, and each choice leaves other faults for the rest of
-//! the run. So each choice gets its own search, in each placement of the keys. Such a search has
-//! only one late put. If the remaining faults could make a second put late, the verdict still says
-//! that late puts were not fully checked.
+//! Different faults can leave the same puts in doubt, and each choice leaves other faults for the
+//! rest of the run. So each set of puts gets its own search for each choice, in each placement of
+//! the keys. Single puts come first, because their searches are the smallest.
 
 use super::follow_ups::{FollowUp, holding};
 use super::variations::{asking_what_holds, note_covered};
 use crate::check::assumptions::{can_fail_a_put, puts_that_may_be_late};
 use crate::check::space::SearchSpace;
 use crate::check::{Report, Status, Variation};
-use crate::scenario::{ClientOutcome, Fault, FaultCounts, Faults, Keys, Scenario, Versioning};
-use std::collections::BTreeSet;
+use crate::scenario::{ClientOutcome, Fault, FaultCounts, Faults, Keys, Op, Scenario, Versioning};
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 /// The most states of each search in this file.
 const STATES: u64 = 60_000;
+/// The most cases with several requests that a check tries. There is a case for each set of
+/// requests, so their number can double with each further request.
+const LARGER_CASES: usize = 64;
 
-/// The index of a client, and the index of a put in that client's script.
-type Put = (usize, usize);
+/// The index of a client, and the index of a request in that client's script.
+type Request = (usize, usize);
 
-/// The ways in which the faults of a scenario can leave one put in doubt.
+/// A choice of the requests that get no answer, in one placement of the keys.
+#[derive(Clone)]
+struct Case<'a> {
+    placement: &'a Scenario,
+    /// The puts that may be late, in ascending order.
+    puts: Vec<Request>,
+    /// The gets that may lose their answers, in ascending order. Each uses one of the scenario's
+    /// own lost answers.
+    gets: Vec<Request>,
+}
+
+/// The ways in which the faults of a scenario can leave all puts of a case in doubt.
 struct Doubts {
-    /// Each entry has the faults of one run in which the put ends as "maybe applied".
+    /// Each entry has the faults of one run in which the puts end as "maybe applied".
     faults: Vec<FaultCounts>,
-    /// Whether the searches have shown that the put cannot end so with other or fewer faults. False
-    /// if one of these searches has hit a limit.
+    /// Whether the searches have shown that the puts cannot end so with other or fewer faults.
+    /// False if one of these searches has hit a limit.
     is_complete: bool,
 }
 
 /// The results of the searches with late puts so far.
 #[derive(Default)]
-struct LateSearches {
+struct LateSearches<'a> {
     reports: Vec<Report>,
+    /// The cases that the scenario's faults allow, and to which no further request was added yet.
+    extensible: VecDeque<Case<'a>>,
     /// Whether the scenario allows a run with late puts that none of the searches includes.
     omits_runs: bool,
     /// Whether a search has hit a limit.
@@ -65,18 +80,29 @@ impl FollowUp<'_> {
         let mut searches =
             LateSearches { omits_runs: space.placed.missed > 0, ..Default::default() };
         // The scenario's own lost answers can make any of its puts late, so one search covers them.
-        if has_lost_answers(space) {
+        if lost_answers(space) > 0 {
             scenario.faults.late_puts = true;
             searches.add(self.check_late(report, space, &scenario)?);
         }
         for placement in distinct_placements(space) {
             for &put in &puts {
-                self.make_late(put, placement, &mut searches, report, space)?;
+                let case = Case { placement, puts: vec![put], gets: Vec::new() };
+                self.make_late(case, &mut searches, report, space)?;
             }
             // If a search was too large in this placement, it would be so in the others too. Go on
             // only while no put has been late at all, because a later placement may allow that.
             if searches.is_cut_short && !searches.reports.is_empty() {
                 break;
+            }
+        }
+        let mut tried = 0;
+        while let Some(case) = searches.extensible.pop_front() {
+            for larger in case.extensions(&puts, lost_answers(space)) {
+                if searches.is_cut_short || tried == LARGER_CASES {
+                    return None;
+                }
+                tried += 1;
+                self.make_late(larger, &mut searches, report, space)?;
             }
         }
         if !searches.omits_runs && !searches.is_cut_short {
@@ -85,26 +111,24 @@ impl FollowUp<'_> {
         Some(())
     }
 
-    /// Searches the runs of `placement` in which `put` is late through faults other than a lost
-    /// answer, and adds the results to `searches`. Returns `None` if no verdict is left to refute,
-    /// or if the changed scenario has no model.
-    fn make_late(
+    /// Searches the runs of `case`, and adds the results to `searches`. Returns `None` if no
+    /// verdict is left to refute, or if the changed scenario has no model.
+    fn make_late<'a>(
         &mut self,
-        put: Put,
-        placement: &Scenario,
-        searches: &mut LateSearches,
+        case: Case<'a>,
+        searches: &mut LateSearches<'a>,
         report: &mut Report,
         space: &Arc<SearchSpace>,
     ) -> Option<()> {
-        let in_setup = space.model().initial().spent;
+        let for_gets = FaultCounts::from_iter([(Fault::LostAnswer, case.gets.len() as u8)]);
         let undecided = |report: &Report| {
-            let mut scenario = pinned(asking_what_holds(report, space)?, placement);
-            scenario.faults.budgets[Fault::LostAnswer] = in_setup[Fault::LostAnswer];
-            Some(scenario)
+            let scenario = pinned(asking_what_holds(report, space)?, case.placement);
+            Some(without_faults(scenario, for_gets))
         };
         let scenario = undecided(report)?;
-        let doubts = self.doubts(report, space, &scenario, put)?;
+        let doubts = self.doubts(report, space, &scenario, &case.puts)?;
         searches.is_cut_short |= !doubts.is_complete;
+        let mut is_allowed = false;
         for used in doubts.least(&scenario.faults) {
             // The search below takes the faults `used` out of the run. That is wrong for a lasting
             // fault, because the later requests must still meet it.
@@ -112,27 +136,36 @@ impl FollowUp<'_> {
                 searches.omits_runs = true;
                 continue;
             }
-            let rest = without_faults(undecided(report)?, used);
-            let may_have_second_late_put =
-                puts_that_may_be_late(&rest).iter().any(|other| *other != put);
-            searches.omits_runs |= may_have_second_late_put || has_lost_answers(space);
-            searches.add(self.check_late(report, space, &with_late_put(rest, put))?);
+            is_allowed = true;
+            // The search with the scenario's own lost answers has included the runs in which each
+            // late put uses one of them.
+            if usize::from(used[Fault::LostAnswer]) < case.puts.len() {
+                let late = case.added_to(without_faults(undecided(report)?, used), space);
+                searches.add(self.check_late(report, space, &late)?);
+            }
+        }
+        if is_allowed {
+            searches.extensible.push_back(case);
         }
         Some(())
     }
 
-    /// Finds the sets of faults with which `put` can end as "maybe applied" in `scenario`. After
-    /// each run that it finds, it searches again with fewer faults of each kind that this run uses.
+    /// Finds the sets of faults with which all `puts` can end as "maybe applied" in one run of
+    /// `scenario`. After each run that it finds, it searches again with fewer faults of each kind
+    /// that this run uses.
     fn doubts(
         &mut self,
         report: &mut Report,
         space: &Arc<SearchSpace>,
         scenario: &Scenario,
-        (client, index): Put,
+        puts: &[Request],
     ) -> Option<Doubts> {
         let mut doubting = scenario.clone();
-        let request = format!("c{client}.{}", index + 1);
-        let line = format!("{request} != stored, {request} != refused");
+        let in_doubt = |(client, index): &Request| {
+            let put = format!("c{client}.{}", index + 1);
+            format!("{put} != stored, {put} != refused")
+        };
+        let line = Vec::from_iter(puts.iter().map(in_doubt)).join(", ");
         doubting.set_outcomes([(ClientOutcome::parse(&line, &doubting).ok()?, true)]);
         doubting.expect.clear();
 
@@ -178,7 +211,50 @@ impl FollowUp<'_> {
     }
 }
 
-impl LateSearches {
+impl Case<'_> {
+    /// Returns the cases that have one more request than this one: one of `puts`, or a get while
+    /// the scenario has `lost_answers` to spare. Requests are added in a fixed order, puts before
+    /// gets, so that no case arises twice.
+    fn extensions(&self, puts: &[Request], lost_answers: u8) -> Vec<Self> {
+        let mut cases = Vec::new();
+        for (client, script) in self.placement.clients.iter().enumerate() {
+            for (index, step) in script.iter().enumerate() {
+                let request = (client, index);
+                let mut case = self.clone();
+                if puts.contains(&request) && self.gets.is_empty() {
+                    case.puts.push(request);
+                } else if step.op == Op::Get && self.gets.len() < lost_answers.into() {
+                    case.gets.push(request);
+                } else {
+                    continue;
+                }
+                if is_ascending(&case.puts) && is_ascending(&case.gets) {
+                    cases.push(case);
+                }
+            }
+        }
+        cases
+    }
+
+    /// Returns `scenario` with one lost answer for each request of this case, and none for other
+    /// requests. The lost answers in the setup of `space` stay in the budget.
+    fn added_to(&self, mut scenario: Scenario, space: &SearchSpace) -> Scenario {
+        let count = (self.puts.len() + self.gets.len()) as u8;
+        let faults = &mut scenario.faults;
+        faults.budgets[Fault::LostAnswer] =
+            space.model().initial().spent[Fault::LostAnswer] + count;
+        faults.total = faults.total.map(|total| total + count);
+        faults.late_puts = true;
+        faults.only_unanswered = Some(self.puts.iter().chain(&self.gets).copied().collect());
+        scenario
+    }
+}
+
+fn is_ascending(requests: &[Request]) -> bool {
+    requests.is_sorted_by(|earlier, later| earlier < later)
+}
+
+impl LateSearches<'_> {
     fn add(&mut self, report: Report) {
         let mut statuses = report.findings.iter().map(|finding| finding.status);
         self.is_cut_short |= statuses.any(|status| status == Status::Inconclusive);
@@ -206,9 +282,11 @@ impl Doubts {
     }
 }
 
-/// Whether the scenario of `space` allows a lost answer after its `setup`.
-fn has_lost_answers(space: &SearchSpace) -> bool {
-    space.scenario().faults.left(space.model().initial().spent)[Fault::LostAnswer] > 0
+/// Returns how many lost answers the scenario of `space` allows after its `setup`.
+fn lost_answers(space: &SearchSpace) -> u8 {
+    let (faults, in_setup) = (&space.scenario().faults, space.model().initial().spent);
+    let in_total = faults.total.map_or(u8::MAX, |total| total.saturating_sub(in_setup.total()));
+    faults.left(in_setup)[Fault::LostAnswer].min(in_total)
 }
 
 /// Whether `faults` has a kind that lasts until the clients have finished, if the scenario says
@@ -251,15 +329,5 @@ fn without_faults(mut scenario: Scenario, used: FaultCounts) -> Scenario {
         faults.budgets[kind] -= used[kind];
     }
     faults.total = faults.total.map(|total| total.saturating_sub(used.total()));
-    scenario
-}
-
-/// Returns `scenario` with one more lost answer, which only `put` can use to arrive late.
-fn with_late_put(mut scenario: Scenario, put: Put) -> Scenario {
-    let faults = &mut scenario.faults;
-    faults.budgets[Fault::LostAnswer] += 1;
-    faults.total = faults.total.map(|total| total + 1);
-    faults.late_puts = true;
-    faults.only_late_put = Some(put);
     scenario
 }
