@@ -4,7 +4,7 @@
 
 use crate::{all_up_to, sampled, scenario};
 use dynamo_models::check::{Check, Outcome, Report, Status, Variation};
-use dynamo_models::scenario::{Property, Scenario, select_properties};
+use dynamo_models::scenario::{MAX_BUDGET, Property, Scenario, select_properties};
 
 fn checked(scenario: &Scenario) -> Report {
     Check::new(scenario).run().unwrap()
@@ -144,49 +144,92 @@ fn a_late_put_frees_no_fault_of_the_total_for_other_uses() {
     assert_eq!(asking(1, "c0.2 = failed, c0.3 = none, c0.4 = v1"), Status::Reached);
 }
 
-/// Checks `line` on two nodes that must both store each put. Asserts that late puts are fully
-/// checked, and that a run needs one.
-fn fully_checked(clients: &str, faults: &str, line: &str) -> Status {
+/// The verdict on an outcome that no run without a late put has.
+#[derive(Debug, PartialEq)]
+enum Late {
+    Possible,
+    Never,
+    NotFullyChecked,
+}
+
+/// Checks `line` on two nodes that must both store each put. `rest` has the faults.
+fn late(clients: &str, rest: &str, line: &str) -> Late {
     let cluster = "nodes = 2, n = 2, r = 1, w = 2, quorum = 'strict', anti-entropy = 'off'";
-    let rest = format!("faults = {{ {faults} }}\nsearch.keys = 'pinned'\noutcomes.'{line}' = '?'");
+    let rest = format!("{rest}\nsearch.keys = 'pinned'\noutcomes.'{line}' = '?'");
     let report = checked(&scenario(cluster, clients, &rest));
     let finding = &report.outcomes()[0];
-    if finding.status == Status::Reached {
-        assert_eq!(report.conclusions()[0].variation, Some(Variation::LatePut), "{faults}");
-    } else {
-        assert_eq!(finding.assumptions(), [], "{faults}");
+    if let Some(run) = &finding.trace {
+        assert_eq!(report.conclusions()[0].variation, Some(Variation::LatePut), "{rest}");
+        // A saved run includes its scenario, so the faults must be within the limits of a file.
+        assert!(run.model.scenario().faults.total.is_none_or(|total| total <= MAX_BUDGET));
+        return Late::Possible;
     }
-    finding.status
+    assert_eq!(finding.status, Status::Unreachable, "{rest}");
+    if finding.assumptions().is_empty() { Late::Never } else { Late::NotFullyChecked }
 }
 
 #[test]
-fn two_puts_are_late_if_the_faults_can_leave_both_in_doubt() {
+fn two_puts_are_late_if_each_has_a_fault_that_leaves_it_in_doubt() {
     let clients = "put a@0, put b@0, get a@0, get b@0, get a@0, get b@0";
     let line = "c0.3 = none, c0.4 = none, c0.5 = v1, c0.6 = v2";
-    for faults in ["timeouts = 2", "timeouts = 1, lost-answers = 1", "partitions = 1"] {
-        assert_eq!(fully_checked(clients, faults, line), Status::Reached, "{faults}");
+    for (faults, verdict) in [
+        ("timeouts = 2", Late::Possible),
+        ("timeouts = 2, total = 8", Late::Possible),
+        ("timeouts = 1, lost-answers = 1", Late::Possible),
+        ("timeouts = 1, partitions = 1", Late::Possible),
+        ("down = [1], total = 7", Late::Possible),
+        ("timeouts = 1", Late::Never),
+        ("lost-answers = 1", Late::Never),
+        ("timeouts = 2, lost-answers = 1, total = 1", Late::Never),
+        ("partitions = 1", Late::NotFullyChecked),
+    ] {
+        assert_eq!(late(clients, &format!("faults = {{ {faults} }}"), line), verdict, "{faults}");
     }
-    for faults in ["timeouts = 1", "lost-answers = 1", "timeouts = 2, lost-answers = 1, total = 1"]
-    {
-        assert_eq!(fully_checked(clients, faults, line), Status::Unreachable, "{faults}");
+}
+
+/// One partition can leave the first and the last put in doubt, but then the second fails too.
+#[test]
+fn one_fault_does_not_make_two_puts_late_around_a_stored_one() {
+    let line = "c0.1 = failed, c0.2 = stored, c0.3 = failed";
+    for kind in ["partitions", "crashes", "full-disks", "timeouts"] {
+        let verdict = late("put k@0, put k@0, put k@0", &format!("faults.{kind} = 1"), line);
+        assert_ne!(verdict, Late::Possible, "{kind}");
     }
+}
+
+#[test]
+fn a_verdict_names_late_puts_if_their_fault_could_fail_another_request_too() {
+    let clients = "put k@0, get k@0 r=all, get k@0, get k@0";
+    for faults in ["partitions = 1", "crashes = 1", "crashes = 1, lasting = 'on'"] {
+        let rest = format!("faults = {{ {faults} }}");
+        let needs_both = "c0.2 = failed, c0.3 = none, c0.4 = v1";
+        assert_eq!(late(clients, &rest, needs_both), Late::NotFullyChecked, "{faults}");
+    }
+    let loses_a_value = "c0.3 = v1, c0.4 = none";
+    assert_eq!(late(clients, "faults.full-disks = 1", loses_a_value), Late::Never);
 }
 
 #[test]
 fn a_put_is_late_beside_the_lost_answer_of_a_get() {
     let clients = "put k@0, get k@0, get k@0, get k@0, get k@0";
     let one = "c0.2 = none, c0.3 = v1, c0.4 = unanswered";
-    let faults = "timeouts = 1, lost-answers = 1";
-    assert_eq!(fully_checked(clients, faults, one), Status::Reached);
-    assert_eq!(fully_checked(clients, &format!("{faults}, total = 1"), one), Status::Unreachable);
-    let two = format!("{one}, c0.5 = unanswered");
-    assert_eq!(fully_checked(clients, faults, &two), Status::Unreachable);
+    let faults = "faults.timeouts = 1\nfaults.lost-answers = 1";
+    assert_eq!(late(clients, faults, one), Late::Possible);
+    assert_eq!(late(clients, &format!("{faults}\nfaults.total = 1"), one), Late::Never);
+    assert_eq!(late(clients, faults, &format!("{one}, c0.5 = unanswered")), Late::Never);
+}
+
+#[test]
+fn a_put_is_late_after_a_setup_that_loses_an_answer() {
+    let rest = "setup = ['lose-answer 0']\nfaults = { lost-answers = 1, timeouts = 1 }";
+    let verdict = late("get k@0, put k@0, get k@0, get k@0", rest, "c0.3 = none, c0.4 = v1");
+    assert_eq!(verdict, Late::Possible);
 }
 
 #[test]
 fn a_part_of_an_outcome_with_a_late_put_is_possible_too() {
-    let clients = "put k@0, get k@0, get k@0";
     for line in ["c0.1 = unanswered, c0.2 = none, c0.3 = v1", "c0.1 = unanswered"] {
-        assert_eq!(fully_checked(clients, "timeouts = 1", line), Status::Reached, "{line}");
+        let verdict = late("put k@0, get k@0, get k@0", "faults.timeouts = 1", line);
+        assert_eq!(verdict, Late::Possible, "{line}");
     }
 }
