@@ -65,10 +65,13 @@ fn five_nodes_two_kills_and_a_lost_disk_lose_no_acknowledged_write() {
 #[test]
 fn without_handoff_anti_entropy_and_read_repair_the_copies_do_not_agree() {
     let report = torture(20_071_015, |options| {
-        options.load = Duration::from_secs(6);
+        // The copies differ only if a node misses a write while it is down, and an outage lasts a
+        // fixed share of the load. With this load it lasts three seconds, which is longer than the
+        // clients stall on a busy machine.
+        options.load = Duration::from_secs(20);
         // Use many keys. With only a few, later puts could overwrite every write that a node has
         // missed, and the copies would agree without any repair.
-        options.keys = 200;
+        options.keys = 1_000;
         options.cluster.handoff = false;
         options.cluster.anti_entropy = false;
         options.cluster.read_repair = ReadRepair::Off;
