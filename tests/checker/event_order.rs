@@ -281,5 +281,9 @@ fn a_fault_that_the_setup_has_ended_excuses_nothing() {
         |end| check(BOTH, "put k@0,put k@0", &(rest(end) + ";expect.no-false-failure = 'refuted'"));
     assert_eq!(asked(", 'recover 0'").outcome(), Outcome::AsExpected);
     assert!(asked("").why_empty(Property::NoFalseFailure).unwrap().contains("lasting fault"));
-    assert!(!is_possible(BOTH, "put k@0,put k@0", &rest(", 'recover 0'"), "c0.2 != timed-out"));
+    // The second put always times out. So it may also be late, and then it gets no answer.
+    let recovered = rest(", 'recover 0'");
+    let without_late_puts = recovered.replace("lasting", "late-puts = 'off', lasting");
+    assert!(!is_possible(BOTH, "put k@0,put k@0", &without_late_puts, "c0.2 != timed-out"));
+    assert!(is_possible(BOTH, "put k@0,put k@0", &recovered, "c0.2 = unanswered"));
 }
