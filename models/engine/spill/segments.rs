@@ -23,7 +23,8 @@ pub(super) struct SegmentList {
 impl SegmentList {
     /// Validates a list that was read from a checkpoint. The segments' end offsets must be in
     /// order, and must not exceed the length of the file, or of `bytes` if there is no file.
-    /// The segments in `bytes` must also have their checksums. `read` tests those in a file.
+    /// The segments in `bytes` must also match their checksums. For the segments in a file, `read`
+    /// tests the checksums later.
     pub(super) fn is_possible(&self, folder: &Folder) -> bool {
         let length = match &self.file {
             Some(name) => std::fs::metadata(folder.path(name)).map_or(0, |file| file.len()),
