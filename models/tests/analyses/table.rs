@@ -12,7 +12,7 @@ use dynamo_models::search::Limits;
 use std::fs;
 use std::iter::repeat_n;
 
-const TABLE: &str = concat!(models!(), "/guarantees/theorems.jsonl");
+const TABLE: &str = concat!(models!(), "/checker/guarantees/theorems.jsonl");
 const REPORT: &str = concat!(models!(), "/../reports/theorems.md");
 
 /// Runs the searches for `configuration` again, and returns the resulting table row.
@@ -49,6 +49,11 @@ fn measure() {
 #[test]
 fn the_table_says_what_a_search_finds() {
     assert_eq!(rows().len(), 84);
+    assert_eq!(
+        fs::read_to_string(TABLE).unwrap().lines().count(),
+        84,
+        "`measure` writes this file"
+    );
     for name in ["211-strict-off", "212-strict-off", "311-strict-off", "111-sloppy-off"] {
         let known = row(&name.parse().unwrap()).unwrap();
         let found = Record { seconds: known.record.seconds, ..searched(&known.configuration) };
