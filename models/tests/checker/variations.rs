@@ -144,7 +144,7 @@ fn a_late_put_frees_no_fault_of_the_total_for_other_uses() {
     assert_eq!(asking(1, "c0.2 = failed, c0.3 = none, c0.4 = v1"), Status::Reached);
 }
 
-/// The verdict on an outcome that no run without a late put has.
+/// The verdict on an outcome that cannot happen unless a put is late.
 #[derive(Debug, PartialEq)]
 enum Late {
     Possible,
@@ -224,6 +224,26 @@ fn a_put_is_late_after_a_setup_that_loses_an_answer() {
     let rest = "setup = ['lose-answer 0']\nfaults = { lost-answers = 1, timeouts = 1 }";
     let verdict = late("get k@0, put k@0, get k@0, get k@0", rest, "c0.3 = none, c0.4 = v1");
     assert_eq!(verdict, Late::Possible);
+}
+
+#[test]
+fn a_put_is_late_after_past_writes_and_a_setup_that_loses_an_answer() {
+    let rest = "setup = ['lose-answer 0']\npast.writes = ['v1 on 0 1']
+                faults = { lost-answers = 1, timeouts = 1 }";
+    let clients = "put k@0, get k@0, put-blind k@0, get k@0, get k@0";
+    assert_eq!(late(clients, rest, "c0.4 = v1, c0.5 has v2"), Late::Possible);
+}
+
+#[test]
+fn a_fault_of_the_setup_makes_a_put_late_only_until_it_ends() {
+    for (step, kind) in [("partition", "partitions"), ("crash", "crashes"), ("fill", "full-disks")]
+    {
+        let rest = format!("setup = ['{step} 1']\nfaults.{kind} = 1");
+        let after_it = late("put k@0, put k@0", &rest, "c0.1 = stored, c0.2 = failed");
+        assert_ne!(after_it, Late::Possible, "{step}");
+        let during_it = late("put k@0, get k@0, get k@0", &rest, "c0.2 = none, c0.3 = v1");
+        assert_eq!(during_it, Late::Possible, "{step}");
+    }
 }
 
 #[test]

@@ -25,8 +25,8 @@ impl Case {
         Case { requests: vec![request], used: faults, shared: FaultCounts::default() }
     }
 
-    /// Returns the case in which `request` needs `faults`, and other requests may meet those among
-    /// them that go on for a while, such as a partition.
+    /// Returns the case in which `request` needs `faults`. A fault that goes on for a while, such
+    /// as a partition, may affect other requests too.
     pub(super) fn sharing(request: Request, faults: FaultCounts) -> Case {
         let mut case = Case::exclusive(request, faults);
         for &kind in Fault::ALL {
@@ -37,8 +37,8 @@ impl Case {
         case
     }
 
-    /// Whether the scenario allows every run of this case. A case with a shared fault has more
-    /// runs, because its puts may be late even while that fault is not present.
+    /// Whether each request of this case has its faults to itself. A case with a shared fault has
+    /// more runs than the scenario allows, because its puts may be late while that fault is absent.
     pub(super) fn is_exact(&self) -> bool {
         self.shared.is_none()
     }

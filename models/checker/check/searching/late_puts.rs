@@ -15,10 +15,11 @@
 use super::follow_ups::{FollowUp, holding};
 use super::late_cases::{Allowance, Case, Request, can_last};
 use super::variations::{asking_what_holds, note_covered};
-use crate::check::assumptions::{can_fail_a_put, puts_that_may_be_late, sent_in_setup};
+use crate::check::assumptions::{can_fail_a_put, puts_that_may_be_late, sent_before_the_search};
 use crate::check::space::SearchSpace;
 use crate::check::{Report, Status, Variation};
-use crate::scenario::{ClientOutcome, Fault, FaultCounts, Keys, Op, Scenario, Versioning};
+use crate::scenario::{ClientOutcome, Fault, FaultCounts, Keys, Kind, Op, Scenario, Versioning};
+use crate::trace::Trace;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -66,7 +67,7 @@ impl FollowUp<'_> {
         // The scenario's own lost answers can make any of its puts late, so one search covers them.
         if scenario.faults.left(space.model().initial().spent)[Fault::LostAnswer] > 0 {
             scenario.faults.late_puts = true;
-            self.check_late(&mut searches, &scenario, true)?;
+            self.check_late(&mut searches, &scenario, |_| true)?;
         }
         // Single late puts come first, because their searches are the smallest.
         let mut in_doubt = Vec::new();
@@ -95,7 +96,8 @@ impl FollowUp<'_> {
     }
 
     /// Searches the runs of `placement` in which only `put` is late. Returns the ways to leave it in
-    /// doubt. Like the next functions, it returns `None` if there is no point in further searches.
+    /// doubt. Like the next functions, it returns `None` to end all searches: either no verdict is
+    /// left to refute, or the rest is too large.
     fn try_one_put(
         &mut self,
         searches: &mut LateSearches<'_>,
@@ -162,9 +164,10 @@ impl FollowUp<'_> {
             return Some(());
         }
         let mut scenario = searches.undecided(placement)?;
-        let sent = sent_in_setup(placement);
+        let sent = sent_before_the_search(placement);
         scenario.faults = searches.allowance(placement).for_search(case, &sent)?;
-        self.check_late(searches, &scenario, case.is_exact())
+        let is_allowed = |run: &Trace| case.is_exact() && !outlives_the_setups_fault(run);
+        self.check_late(searches, &scenario, is_allowed)
     }
 
     /// Finds the sets of faults with which `put` can end as "maybe applied" in `placement`. After
@@ -212,17 +215,17 @@ impl FollowUp<'_> {
         Some(doubts)
     }
 
-    /// Checks `scenario`, which has late puts. If `is_exact` is true, the user's scenario allows
-    /// each of its runs, so a run that this check finds becomes the verdict.
+    /// Checks `scenario`, which has late puts. The runs that it finds become the verdicts, if
+    /// `is_allowed` says that the user's scenario allows them.
     fn check_late(
         &mut self,
         searches: &mut LateSearches<'_>,
         scenario: &Scenario,
-        is_exact: bool,
+        is_allowed: impl Fn(&Trace) -> bool,
     ) -> Option<()> {
         let search = ("late-puts", STATES);
         let changed = self.check_changed(searches.report, searches.space, search, scenario)?;
-        if is_exact {
+        if changed.findings.iter().filter_map(|finding| finding.trace.as_ref()).all(is_allowed) {
             self.adopt_runs(Variation::LatePut, &changed, searches.report, searches.space);
         }
         let mut statuses = changed.findings.iter().map(|finding| finding.status);
@@ -260,6 +263,23 @@ impl Doubts {
     fn sharing_cases(&self) -> Vec<Case> {
         self.faults.iter().map(|&faults| Case::sharing(self.put, faults)).collect()
     }
+}
+
+/// Whether `run` may have a put that is late after a fault of the setup has ended. Such a fault can
+/// leave a put in doubt without using the budgets, but only while it goes on.
+fn outlives_the_setups_fault(run: &Trace) -> bool {
+    if run.model.initial().spent.is_none() {
+        return false;
+    }
+    let mut has_fault_ended = false;
+    for action in run.actions_after_setup() {
+        match Kind::of(&action) {
+            Kind::Recover | Kind::Heal | Kind::MakeRoom | Kind::Retry => has_fault_ended = true,
+            Kind::LoseAnswer if has_fault_ended => return true,
+            _ => {}
+        }
+    }
+    false
 }
 
 /// Returns, for each get of `scenario`, the case in which it uses one of the scenario's own lost
