@@ -3,6 +3,8 @@
 use crate::chromium::{DESKTOP, Page};
 use crate::tour;
 use dynamo_harness::commands::{command, finish};
+use dynamo_models::check::Check;
+use dynamo_models::scenario::Scenario;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
@@ -41,7 +43,7 @@ pub(crate) fn everything() {
 }
 
 /// Checks that the WebAssembly checker finds the same verdicts, state counts and trace lengths as
-/// the native checker. The native results come from the suite's golden file.
+/// the native checker. The native verdicts and lengths come from the suite's golden file.
 fn verdicts(page: &mut Page, root: &Path) {
     let golden = fs::read_to_string(root.join("models/tests/golden/suite.txt")).unwrap();
     let golden: BTreeMap<&str, &str> =
@@ -57,11 +59,19 @@ fn verdicts(page: &mut Page, root: &Path) {
              ...[...found.querySelectorAll('[data-verdict=refuted]')].map((one) => \
              `${{one.dataset.property}} ${{one.querySelector('[data-steps]').dataset.steps}}`)].join('; '); }})"
         ));
-        let sum = states(expected);
+        let sum = native_states(root, name);
         let refuted = expected.split_once("; ").map_or(String::new(), |(_, it)| format!("; {it}"));
         let expected = format!("{sum}{refuted}");
         assert_eq!(found, expected, "{name}");
     }
+}
+
+/// Returns how many states the native checker visits for the text of the scenario `name`. The page
+/// checks that text like a user's file, which can have more placements than the built-in scenario.
+fn native_states(root: &Path, name: &str) -> u64 {
+    let file = Scenario::find(root.join("models/scenarios"), name).unwrap();
+    let scenario = Scenario::parse(&fs::read_to_string(file).unwrap(), name).unwrap();
+    Check::new(&scenario).run().unwrap().unique()
 }
 
 /// Returns the total number of unique states in `counts`, a line of expected results such as
