@@ -111,7 +111,7 @@ impl ClusterModel {
         if self.scenario().asks_sloppily() && !fallbacks.is_empty() {
             text += &format!(", and {}", named("fallback", &fallbacks));
         }
-        text
+        self.labelled(&text)
     }
 
     /// Formats `state` for display: its `Debug` text with its violated properties, using the user's

@@ -53,6 +53,13 @@ impl Choice {
         // must not exceed N.
         let given = |key: &str| Some(self.parts().rfind(|part| part.0 == key)?.1.into());
         changed.cluster.settings = scenario.cluster.with(None, given).map_err(|bad| bad.problem)?;
+        let ring = &mut changed.placement.ring;
+        let (old, new) = (&scenario.cluster, &changed.cluster);
+        if !ring.lists.is_empty() && (old.n, old.strategy) != (new.n, new.strategy) {
+            // The lists are those of the old ring. `revalidate` renews them if it knows the whole
+            // cluster.
+            ring.omitted = ring.omitted.max(1);
+        }
         if changed.cluster.n > large::all_nodes(scenario) {
             let nodes = changed.cluster.n.to_string();
             set_nodes(&mut changed, &nodes)?;
@@ -128,6 +135,9 @@ fn set_nodes(scenario: &mut Scenario, value: &str) -> Result<(), Problem> {
     }
     let wrong = |_| Problem::new(format!("nodes is `{value}`"), "write it as in nodes=5");
     scenario.cluster.nodes = value.parse().map_err(wrong)?;
+    if scenario.placement.zones.is_empty() {
+        scenario.placement.resize(scenario.cluster.nodes.into());
+    }
     // A cluster above `MAX_NODES` is allowed only if it can be reduced to a smaller one (see
     // `large.rs`). That is impossible with `[past]` or skewed clocks, which have a value for each
     // node.

@@ -109,8 +109,8 @@ fn exhibit(root: &Table<'_>, about: &Table<'_>) -> Result<Exhibit, ScenarioError
         property,
         within: about.bounded("within", 1, MAX_WITHIN)?.unwrap_or_default().into(),
         changes: changes(&above)?,
-        safe: expecting(parse::of_root(root, None)?, Expectation::Holds),
-        broken: expecting(parse::of_root(root, Some(&above))?, Expectation::Refuted),
+        safe: expecting(parse::of_root(root, None, None)?, Expectation::Holds),
+        broken: expecting(parse::of_root(root, Some(&above), None)?, Expectation::Refuted),
     })
 }
 

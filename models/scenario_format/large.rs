@@ -10,6 +10,8 @@
 //! - the fallbacks that a request can reach after faults, and the nodes for `down = COUNT`;
 //! - one more node, which a client can contact.
 //!
+//! The nodes of a real cluster get the preference lists of its whole ring (`lists.rs`).
+//!
 //! If that needs too many nodes, a scenario file is refused. For the configuration file of a real
 //! node, the checker instead uses a *sample* of the nodes, and each verdict says so.
 //!
@@ -17,7 +19,7 @@
 //! whole clusters.
 
 use super::down::Down;
-use super::{Fault, MAX_NODES, Problem, Property, Scenario, stem};
+use super::{Fault, MAX_NODES, NodeNumbers, Problem, Property, Scenario, lists, stem};
 use dynamo_protocol::ring::Strategy;
 use dynamo_protocol::settings::DEFAULT_PARTITIONS;
 use dynamo_protocol::words::listed;
@@ -27,9 +29,10 @@ use std::collections::{BTreeMap, BTreeSet};
 /// A node of the whole, unreduced cluster. `is_kept` says whether the smaller cluster includes it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Member {
+    /// `None` if no node has a zone, and `""` if only this node has none.
     pub(super) zone: Option<String>,
-    is_down: bool,
-    is_contact: bool,
+    pub(super) is_down: bool,
+    pub(super) is_contact: bool,
     is_kept: bool,
 }
 
@@ -37,16 +40,24 @@ pub(super) struct Member {
 /// nodes that the scenario names as down.
 pub fn reduce(scenario: &mut Scenario, down: &[u8]) -> Result<(), Problem> {
     let down = Vec::from_iter(down.iter().copied().map(usize::from));
-    reduce_from(scenario, scenario.cluster.nodes.into(), &down)
+    reduce_from(scenario, &down)
 }
 
-fn reduce_from(scenario: &mut Scenario, count: usize, down: &[usize]) -> Result<(), Problem> {
-    let nodes = Vec::from_iter(0..count);
+/// The number of nodes of a scenario that is not reduced yet. A real cluster may have more than the
+/// 255 that `cluster.nodes` can count.
+pub(super) fn unreduced_count(scenario: &Scenario) -> usize {
+    scenario.placement.ring.names.len().max(scenario.cluster.nodes.into())
+}
+
+/// Like [`reduce`]. If the scenario has a sample size, this function does not fail because too many
+/// nodes can matter. It then keeps a sample, and so does any later `refit`.
+pub(super) fn reduce_from(scenario: &mut Scenario, down: &[usize]) -> Result<(), Problem> {
+    let nodes = Vec::from_iter(0..unreduced_count(scenario));
     if nodes.iter().all(|it| down.contains(it)) {
         return Err(Problem::new("down names every node", "leave one running"));
     }
     let member = |node: &usize| Member {
-        zone: scenario.placement.zone(*node as u64).cloned(),
+        zone: scenario.placement.zones.get(*node).cloned(),
         is_down: down.contains(node),
         is_contact: scenario
             .clients
@@ -64,29 +75,19 @@ fn reduce_from(scenario: &mut Scenario, count: usize, down: &[usize]) -> Result<
     if members.iter().any(|it| it.is_down || it.is_contact) && !scenario.pins_keys() {
         scenario.try_keys_anywhere();
     }
+    scenario.spelling.whole = scenario.placement.clone();
     fit(scenario, members, &nodes)
-}
-
-/// Like [`reduce`], but does not fail if too many nodes can affect the verdict. It then keeps a
-/// sample of `most` nodes, and so does any later `refit` of this scenario.
-///
-/// `count` is the size of the whole cluster. It is a parameter because it may exceed the 255 nodes
-/// that a scenario can hold.
-pub(crate) fn reduce_or_sample(
-    scenario: &mut Scenario,
-    count: usize,
-    down: &[usize],
-    most: u8,
-) -> Result<(), Problem> {
-    scenario.spelling.sample_size = Some(most);
-    reduce_from(scenario, count, down)?;
-    Down::check(scenario)
 }
 
 /// Repeats the reduction after `scenario` was changed, and adds any nodes that it now needs. Does
 /// nothing if the scenario is not the reduced form of a larger cluster.
 pub fn refit(scenario: &mut Scenario) -> Result<(), Problem> {
     let Some(members) = members(scenario) else { return Ok(()) };
+    // The checker has moved this key to one of the lists, so other lists would give it other owners.
+    let is_moved = scenario.keys().iter().any(|key| stem(key) != *key);
+    if is_moved && !scenario.placement.ring.lists.is_empty() {
+        return Ok(());
+    }
     let (members, before) = (members.to_vec(), kept(members));
     fit(scenario, members, &before)
 }
@@ -100,6 +101,7 @@ pub fn inherit_members(printed: &mut Scenario, original: &Scenario) {
     // nodes of `original` unchanged.
     let _ = refit(&mut fitted);
     printed.spelling.members = fitted.spelling.members;
+    printed.spelling.whole = fitted.spelling.whole;
 }
 
 /// Returns the number of nodes in the whole cluster, before any reduction. The result is capped at
@@ -128,54 +130,25 @@ pub fn remark(scenario: &Scenario) -> Option<String> {
     let mut text = format!("{few} of the {all} nodes stand for all with these faults");
     if lack_of_nodes(scenario).is_some() {
         text = format!("This is only for {few} nodes, which do not stand for all {all}");
-    } else if !scenario.placement.zones.is_empty() {
+    } else if !scenario.placement.zones.is_empty() && !scenario.placement.is_real() {
         // The smaller ring may lack some placements (choices of a key's owners) that the whole ring
         // has. Say so only with zones. Without zones, the check itself counts the missing
         // placements.
         text += ", in the placements of their own ring";
     }
     if !kept(members).into_iter().eq(0..few.into()) {
-        let names = listed(kept(members).iter().map(|node| format!("n{node}")), " and ");
+        let numbers = NodeNumbers::of(scenario);
+        let names = listed((0..few.into()).map(|node| numbers.name(node)), " and ");
         text += &format!(": your {names}");
     }
     Some(text + ".")
 }
 
-/// Translates the model's node numbers back to the user's. They differ in a reduced cluster,
-/// because the model renumbers the kept nodes from 0.
-pub struct NodeNumbers {
-    /// The user's number for each node of the model. Empty if the cluster was not reduced.
-    kept: Vec<usize>,
-}
-
-impl NodeNumbers {
-    /// Builds the translation for `scenario`. If its cluster was not reduced, each node keeps its
-    /// number.
-    pub fn of(scenario: &Scenario) -> NodeNumbers {
-        NodeNumbers { kept: members(scenario).map(kept).unwrap_or_default() }
-    }
-
-    /// The user's number for `node` of the model.
-    pub fn number(&self, node: u64) -> u64 {
-        self.kept.get(node as usize).map_or(node, |number| *number as u64)
-    }
-
-    /// Formats the nodes that are `down`, with the user's node numbers.
-    pub fn down(&self, down: Down) -> String {
-        if down.is_none() || down.unnamed() > 0 {
-            return down.to_string();
-        }
-        listed(down.nodes().map(|node| format!("n{}", self.number(node))), " and ")
-    }
-
-    /// Returns a copy of `scenario` in which each request names its node by the user's number. Use
-    /// the copy only for display, because those numbers may not exist in the reduced cluster.
-    pub fn contacts(&self, scenario: &Scenario) -> Scenario {
-        let mut written = scenario.clone();
-        for step in written.clients.iter_mut().flatten() {
-            step.contact = step.contact.map(|node| self.number(node.into()) as u8);
-        }
-        written
+/// Returns the index in the whole cluster of each node of the model.
+pub(super) fn kept_indexes(scenario: &Scenario) -> Vec<u64> {
+    match members(scenario) {
+        Some(members) => kept(members).into_iter().map(|index| index as u64).collect(),
+        None => (0..scenario.cluster.nodes.into()).collect(),
     }
 }
 
@@ -194,7 +167,9 @@ fn kept(members: &[Member]) -> Vec<usize> {
 /// maps each current node number of `scenario` to its index in `members`.
 fn fit(scenario: &mut Scenario, members: Vec<Member>, before: &[usize]) -> Result<(), Problem> {
     let sample_size = scenario.spelling.sample_size;
-    let members = match (with_enough(scenario, &members), sample_size) {
+    let enough = with_enough(scenario, &members);
+    let is_sample = enough.is_err();
+    let members = match (enough, sample_size) {
         (Ok(enough), _) => enough,
         // With `[membership]`, keep the current nodes. An added node would not be one of the
         // initial members.
@@ -202,6 +177,9 @@ fn fit(scenario: &mut Scenario, members: Vec<Member>, before: &[usize]) -> Resul
         (Err(_), Some(size)) => with_sample(members, size),
         (Err(reason), None) => return Err(refusal(scenario, &members, &reason)),
     };
+    if members.iter().any(|member| member.is_contact && !member.is_kept) {
+        return Err(refusal(scenario, &members, "the steps name too many of them"));
+    }
     let kept = kept(&members);
     let few = Vec::from_iter(members.iter().filter(|it| it.is_kept));
     let contacts = scenario.clients.iter_mut().flatten().filter_map(|it| it.contact.as_mut());
@@ -212,10 +190,19 @@ fn fit(scenario: &mut Scenario, members: Vec<Member>, before: &[usize]) -> Resul
     scenario.faults.lost_zone =
         few.iter().position(|it| lost.is_some() && it.zone == lost).map(|it| it as u8);
     scenario.cluster.nodes = kept.len() as u8;
-    scenario.placement.zones = few.iter().filter_map(|it| it.zone.clone()).collect();
+    scenario.placement = scenario.spelling.whole.only(&kept);
     let down = Vec::from_iter((0..).zip(&few).filter(|it| it.1.is_down).map(|it| it.0));
     if !down.is_empty() {
         scenario.faults.down = Down::named(&down);
+    }
+    if scenario.placement.is_real() {
+        let (mut lists, mut omitted) = (Vec::new(), 0);
+        if scenario.can_have_lists() {
+            (lists, omitted) = lists::of_whole_ring(scenario, &members, &kept)?;
+        }
+        // In a sample, the nodes that are left out can matter, and so can their placements.
+        scenario.placement.ring.omitted = omitted.max(is_sample.into());
+        scenario.placement.ring.lists = lists;
     }
     scenario.spelling.members = members;
     Ok(())
@@ -236,8 +223,8 @@ fn with_enough(scenario: &Scenario, members: &[Member]) -> Result<Vec<Member>, S
     Ok(members)
 }
 
-/// Marks a sample of `size` members as kept. Members that are already kept come first. The rest are
-/// taken from the zones in rotation, starting with the largest zone.
+/// Marks a sample of `size` members as kept. Contacts and members that are already kept come first.
+/// The rest are taken from the zones in rotation, starting with the largest zone.
 fn with_sample(mut members: Vec<Member>, size: u8) -> Vec<Member> {
     let (mut sizes, mut turns) = (BTreeMap::new(), Vec::new());
     for member in &members {
@@ -247,10 +234,11 @@ fn with_sample(mut members: Vec<Member>, size: u8) -> Vec<Member> {
     }
     let mut order = Vec::from_iter(0..members.len());
     order.sort_by_cached_key(|&node| {
-        let Member { zone, is_kept, is_down, .. } = &members[node];
-        (!is_kept, turns[node], !is_down, Reverse(sizes[zone]))
+        let Member { zone, is_kept, is_down, is_contact } = &members[node];
+        (!is_contact, !is_kept, turns[node], !is_down, Reverse(sizes[zone]))
     });
-    for node in order.into_iter().take(size.into()) {
+    let contacts = members.iter().filter(|member| member.is_contact).count();
+    for node in order.into_iter().take(contacts.clamp(size.into(), MAX_NODES.into())) {
         members[node].is_kept = true;
     }
     members
@@ -265,13 +253,15 @@ fn obstacle(scenario: &Scenario) -> Option<&'static str> {
         Strategy::EqualPartitions { partitions } | Strategy::EvenZones { partitions }
             if partitions >= DEFAULT_PARTITIONS
     );
+    // The lists of a real cluster come from its whole ring, whatever its weights and partitions.
+    let has_own_ring = !scenario.placement.is_real();
     let parts = [
         (keys.len() > 1, "several keys"),
         (scenario.pins_keys(), "a pinned key"),
         (scenario.membership.is_some(), "[membership]"),
         (!scenario.setup.is_empty(), "a setup"),
-        (!scenario.placement.weights.is_empty(), "weights"),
-        (has_placements && !has_many_lists, "this ring"),
+        (has_own_ring && !scenario.placement.weights.is_empty(), "weights"),
+        (has_own_ring && has_placements && !has_many_lists, "this ring"),
         (scenario.cluster.reap, "reaping"),
         (faults.skewed_clocks, "skewed clocks"),
         (faults.disk_check, "disk checks"),
@@ -284,8 +274,12 @@ fn refusal(scenario: &Scenario, members: &[Member], reason: &str) -> Problem {
     let mut flags = super::cluster::setting_flags(&scenario.cluster, &[]);
     let zones = Vec::from_iter(members.iter().filter_map(|it| it.zone.as_deref())).join(",");
     let nodes = members.len();
-    flags +=
-        &if zones.is_empty() { format!(" --nodes {nodes}") } else { format!(" --zones {zones}") };
+    // The flag `--zones` cannot express every zone of a node's file.
+    let is_plain = |letter: char| letter.is_alphanumeric() || "._-".contains(letter);
+    let fits_flag = |zone: &String| !zone.is_empty() && zone.chars().all(is_plain);
+    let has_flag =
+        !zones.is_empty() && members.iter().flat_map(|member| &member.zone).all(fits_flag);
+    flags += &if has_flag { format!(" --zones {zones}") } else { format!(" --nodes {nodes}") };
     Problem::new(
         format!("nodes is {nodes}, and {reason}"),
         format!("use at most {MAX_NODES}, or ask `dynamo promises {flags}`"),
@@ -297,20 +291,15 @@ fn refusal(scenario: &Scenario, members: &[Member], reason: &str) -> Problem {
 fn keep_enough(scenario: &Scenario, members: &mut [Member]) {
     let (n, f) = (usize::from(scenario.cluster.n), usize::from(scenario.f));
     let asks = |property| scenario.expect.iter().any(|it| it.0 == property);
-    let probes = asks(Property::AvailableWrites) || asks(Property::AvailableReads);
+    let probes = probes(scenario);
     let has_zones = members[0].zone.is_some();
     let has_faults = !scenario.faults.budgets.is_none();
     let is_sloppy = scenario.asks_sloppily();
     let per_zone = owners_per_zone(scenario, members);
     let any_down = scenario.faults.down.unnamed();
-    let named_down = most_owners(members, per_zone, true).min(n);
-    // A check of availability takes `f` nodes (or zones) down. The nodes of `down` count towards
-    // `f`, so the code below takes the maximum of the two numbers, not their sum.
-    let probed_down = if probes { f * if has_zones { per_zone } else { 1 } } else { 0 };
-    let fallbacks = match is_sloppy {
-        true => probed_down.max(any_down + named_down) + suspects(scenario),
-        false => 0,
-    };
+    let named_down = most_owners(members, (per_zone, n), true).min(n);
+    let probed_down = probed_down(scenario, members);
+    let fallbacks = fallbacks_reached(scenario, members, named_down);
 
     for member in members.iter_mut() {
         member.is_kept |= member.is_contact;
@@ -329,7 +318,9 @@ fn keep_enough(scenario: &Scenario, members: &mut [Member]) {
         } else {
             0
         };
-        keep(members, per_zone + further, |it| it.zone == zone && it.is_down == is_down);
+        // The ring takes each node without a zone for a zone of its own.
+        let owners = if zone.as_deref() == Some("") { n } else { per_zone };
+        keep(members, owners + further, |it| it.zone == zone && it.is_down == is_down);
     }
 
     // Keep a non-owner for requests that may go to any node. With faults and strict quorums keep
@@ -338,9 +329,39 @@ fn keep_enough(scenario: &Scenario, members: &mut [Member]) {
     let others = usize::from(has_free_contact) * (1 + usize::from(has_faults && !is_sloppy));
     let running = match is_sloppy {
         true => n + fallbacks - named_down,
-        false => most_owners(members, per_zone, false).min(n) + any_down,
+        false => most_owners(members, (per_zone, n), false).min(n) + any_down,
     };
     keep(members, (running + others).max(f), |it| !it.is_down);
+}
+
+/// Whether the scenario checks availability, which takes `f` nodes or zones down.
+fn probes(scenario: &Scenario) -> bool {
+    let mut asked = scenario.expect.iter().map(|(property, _)| *property);
+    asked.any(|property| matches!(property, Property::AvailableWrites | Property::AvailableReads))
+}
+
+/// Returns the largest number of a key's owners that a check of availability takes down.
+fn probed_down(scenario: &Scenario, members: &[Member]) -> usize {
+    if !probes(scenario) {
+        return 0;
+    }
+    let together = if members[0].zone.is_some() { owners_per_zone(scenario, members) } else { 1 };
+    usize::from(scenario.f) * together
+}
+
+/// Returns the number of running fallbacks that a request can reach, if `down` names `owners_down`
+/// of its key's owners.
+pub(super) fn fallbacks_reached(
+    scenario: &Scenario,
+    members: &[Member],
+    owners_down: usize,
+) -> usize {
+    if !scenario.asks_sloppily() {
+        return 0;
+    }
+    // The nodes of `down` count towards `f`, so this takes the maximum of both, not their sum.
+    let down = scenario.faults.down.unnamed() + owners_down;
+    probed_down(scenario, members).max(down) + suspects(scenario)
 }
 
 /// Marks at least `count` of the `wanted` members as kept, or all of them if there are fewer.
@@ -381,10 +402,13 @@ fn owners_per_zone(scenario: &Scenario, members: &[Member]) -> usize {
 }
 
 /// Returns an upper bound on the number of a key's owners that are down (if `is_down`) or running
-/// (if not). `per_zone` is the largest number of owners in one zone.
-fn most_owners(members: &[Member], per_zone: usize, is_down: bool) -> usize {
-    let sizes = zone_sizes(members.iter().filter(|it| it.is_down == is_down));
-    sizes.into_iter().map(|size| size.min(per_zone)).sum()
+/// (if not). `per_zone` is the largest number of owners in one zone, and `n` is their total.
+fn most_owners(members: &[Member], (per_zone, n): (usize, usize), is_down: bool) -> usize {
+    let alike = members.iter().filter(|member| member.is_down == is_down);
+    let (unzoned, zoned): (Vec<_>, Vec<_>) =
+        alike.partition(|member| member.zone.as_deref() == Some(""));
+    let sizes = zone_sizes(zoned.into_iter());
+    unzoned.len().min(n) + sizes.into_iter().map(|size| size.min(per_zone)).sum::<usize>()
 }
 
 fn zone_sizes<'a>(members: impl Iterator<Item = &'a Member>) -> Vec<usize> {

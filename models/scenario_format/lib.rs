@@ -32,6 +32,9 @@
 //! # weights = [1, 1, 2]        # of n0, n1, ...; without it all weigh 1
 //! # zones = ["a", "a", "b"]    # of n0, n1, ...; `f` counts zones; without it each fails by itself
 //!
+//! # [ring]                     # the ring of a real cluster, as `--config` takes it from a node's file ([`RealRing`])
+//! # names = ["x", "y", "z"]    # steps and faults may use them in place of numbers
+//!
 //! [[client]]
 //! # get, put, put-blind or delete, a key, and optionally the node asked and this request's quorum
 //! steps = ["get k", "put k@0", "get k sloppy", "put k@1 strict"]
@@ -81,6 +84,7 @@ mod claims;
 mod clocks;
 mod cluster;
 mod condition;
+mod deployment;
 mod down;
 mod error;
 mod exhibit;
@@ -91,8 +95,10 @@ mod kind;
 mod large;
 mod levels;
 mod limits;
+mod lists;
 mod mechanism;
 mod membership;
+mod node_names;
 mod obstacles;
 mod outcome;
 mod parse;
@@ -103,6 +109,7 @@ mod premises;
 mod print;
 mod proof;
 mod remarks;
+mod ring;
 mod search;
 mod setup;
 mod spelling;
@@ -122,6 +129,7 @@ pub use clocks::Clocks;
 pub use cluster::{Cluster, Switch};
 pub use cluster::{brief_line, setting_flags};
 pub use condition::NodeCondition;
+pub use deployment::Deployment;
 pub use down::Down;
 pub use dynamo_properties::{Property, Subject};
 pub use dynamo_protocol::cart::Merge;
@@ -134,12 +142,12 @@ pub use faults::{Fault, FaultCounts, Faults, RequestSet};
 pub use faults::{cannot_fail, has_lasting_faults, is_calm};
 pub use kind::{HasKind, Kind};
 pub use large::{
-    NodeNumbers, all_nodes, inherit_members, lack_of_nodes, reduce, refit,
-    remark as remark_on_nodes,
+    all_nodes, inherit_members, lack_of_nodes, reduce, refit, remark as remark_on_nodes,
 };
 pub use limits::*;
 pub use mechanism::Mechanism;
 pub use membership::{Gossip, MAX_OPERATORS, Membership, Move, Order};
+pub use node_names::NodeNumbers;
 pub use obstacles::Obstacles;
 pub use outcome::{ClientOutcome, Ending};
 pub use outcome::{
@@ -153,9 +161,10 @@ pub use placement::check_zone;
 pub use premises::premises;
 pub use remarks::Spelling;
 pub use remarks::{has_chosen_clients, remarks};
+pub use ring::RealRing;
 pub use search::{Keys, SearchBounds};
 pub use setup::SetupStep;
-pub use standard::{StandardScenario, select_properties, zone_names};
+pub use standard::{StandardScenario, select_properties};
 pub use steps::{Op, Put, Step, stem};
 pub use switches::FaultSwitch;
 
@@ -233,7 +242,7 @@ pub struct Scenario {
     pub note: Option<String>,
     /// The number of nodes and their settings.
     pub cluster: Cluster,
-    /// The nodes' weights and zones.
+    /// The nodes' weights, zones and names.
     pub placement: Placement,
     /// Steps that run in this fixed order before the search begins.
     pub setup: Vec<SetupStep>,
@@ -292,14 +301,6 @@ impl Scenario {
         let operators = self.membership.iter().flat_map(|membership| &membership.operators);
         let mut moves = operators.flatten().flat_map(|order| &order.what);
         moves.any(|what| matches!(what, Move::Down(_)))
-    }
-
-    /// Parses a scenario. `file` is the file name for error messages.
-    pub fn parse(text: &str, file: &str) -> Result<Self, ScenarioError> {
-        parse::document(text, file, spelling::normalise, |root| {
-            root.only(parse::ROOT_KEYS)?;
-            parse::of_root(root, None)
-        })
     }
 
     /// Prints the scenario as a file: complete, in a fixed order, with aligned comments. Parsing

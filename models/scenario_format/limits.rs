@@ -16,7 +16,7 @@ pub const MAX_BUDGET: u8 = 8;
 pub const MAX_TITLE_CHARS: usize = 100;
 /// The maximum length of the note.
 pub const MAX_NOTE_CHARS: usize = 4_000;
-/// The maximum length of a key, or of a zone's name.
+/// The maximum length of a key.
 pub const MAX_KEY_CHARS: usize = 32;
 /// The maximum size of a scenario file.
 pub const MAX_FILE_BYTES: usize = 64 * 1024;

@@ -1,16 +1,16 @@
 //! Parses the text of a scenario file into a [`Scenario`].
 
 use super::{
-    Batches, Cluster, Expectation, FORMAT, FaultSwitch, Faults, Gossip, MAX_BUDGET, MAX_CLIENTS,
-    MAX_NODES, MAX_NOTE_CHARS, MAX_OPERATORS, MAX_STEPS, MAX_TITLE_CHARS, Mechanism, Membership,
-    Merge, Order, Placement, Problem, Property, Scenario, ScenarioError, Schedule, Step, Switch,
-    Tier,
+    Batches, Cluster, Deployment, Expectation, FORMAT, FaultSwitch, Faults, Gossip, MAX_BUDGET,
+    MAX_CLIENTS, MAX_NODES, MAX_NOTE_CHARS, MAX_OPERATORS, MAX_STEPS, MAX_TITLE_CHARS, Mechanism,
+    Membership, Merge, Order, Placement, Problem, Property, Scenario, ScenarioError, Schedule,
+    Step, Switch, Tier,
     after::{self, Bare},
     exhibit, expiry,
     faults::{self, Fault, FaultCounts},
     levels,
     membership::MAX_ORDERS,
-    past, search, setup,
+    past, ring, search, setup,
     table::{Source, Table, wrong_type},
     zones,
 };
@@ -31,6 +31,7 @@ pub(super) const ROOT_KEYS: &[&str] = &[
     "reaches",
     "setup",
     "cluster",
+    "ring",
     "policy",
     "client",
     "past",
@@ -56,6 +57,7 @@ pub const SCHEMA: &[(&str, &[&str])] = &[
     ("in [exhibit]", exhibit::CASES_KEYS),
     ("in [exhibit] beside [unsafe]", exhibit::WORLD_KEYS),
     ("in [cluster]", CLUSTER_KEYS),
+    ("in [ring]", ring::KEYS),
     ("in [[client]]", CLIENT_KEYS),
     ("in [past]", past::KEYS),
     ("in [membership]", MEMBERSHIP_KEYS),
@@ -72,24 +74,39 @@ pub(super) fn document<T>(
     prepare: fn(&mut DeTable<'_>),
     read: impl FnOnce(&Table<'_>) -> Result<T, ScenarioError>,
 ) -> Result<T, ScenarioError> {
+    let prepare = |_: Source<'_>, root: &mut DeTable<'_>| {
+        prepare(root);
+        Ok(())
+    };
+    prepared_document(text, file, prepare, read)
+}
+
+/// Like [`document`], but `prepare` can fail.
+pub(super) fn prepared_document<T>(
+    text: &str,
+    file: &str,
+    prepare: impl FnOnce(Source<'_>, &mut DeTable<'_>) -> Result<(), ScenarioError>,
+    read: impl FnOnce(&Table<'_>) -> Result<T, ScenarioError>,
+) -> Result<T, ScenarioError> {
     super::limits::check_size(text.len(), file)?;
     let source = Source { file, text, schema: SCHEMA };
     let mut document =
         dynamo_text_files::toml_text::parse(text).map_err(|error| source.not_toml(&error))?;
-    prepare(document.get_mut());
+    prepare(source, document.get_mut())?;
     read(&Table::root(source, document.get_ref()))
 }
 
 /// Builds a scenario from a file's root table. The optional table `above` overrides the file's
 /// settings and `[policy]` choices. Files that describe a known bug pass their `[unsafe]` table as
-/// `above`, to turn the bug on.
+/// `above`, to turn the bug on. A `deployment` replaces the file's cluster.
 pub(super) fn of_root<'t>(
     root: &Table<'t>,
     above: Option<&Table<'t>>,
+    deployment: Option<&Deployment>,
 ) -> Result<Scenario, ScenarioError> {
     check_format(root)?;
     let title = if root.get("title").is_some() { title(root)? } else { UNTITLED.into() };
-    let (cluster, placement) = cluster(root, above)?;
+    let (cluster, placement) = cluster(root, above, deployment)?;
     let mut scenario = Scenario {
         schedule: root.name_or("schedule", Schedule::Concurrent)?,
         tier: root.name_or("tier", Tier::Default)?,
@@ -105,6 +122,8 @@ pub(super) fn of_root<'t>(
         placement,
         ..Scenario::of(title, cluster, Vec::new(), Faults::default())
     };
+    scenario.spelling.sample_size = deployment.and_then(|real| real.sample_size(&scenario));
+    ring::check(root, &scenario)?;
     levels::check(root, &scenario)?;
     zones::read(root, &mut scenario)?;
     scenario.search = search::read(root, &scenario)?;
@@ -163,21 +182,26 @@ fn note(root: &Table<'_>) -> Result<Option<String>, ScenarioError> {
 fn cluster<'t>(
     root: &Table<'t>,
     above: Option<&Table<'t>>,
+    deployment: Option<&Deployment>,
 ) -> Result<(Cluster, Placement), ScenarioError> {
     let own = root.required_table("[cluster]")?;
     own.only(CLUSTER_KEYS)?;
     let table = own.under(above);
     let read = |nodes: Option<u8>| {
+        if let Some(settings) = deployment.and_then(|real| real.settings) {
+            return Ok(settings);
+        }
         let settings = Settings::read(nodes.map(u32::from), |key| table.given(key));
         settings.map_err(|bad| table.problem_with(bad.key.unwrap_or_default(), bad.problem))
     };
-    let (nodes, settings) = match table.bounded("nodes", 1, u8::MAX)? {
-        Some(nodes) => (nodes, read(Some(nodes))?),
-        None => {
-            let settings = read(None)?;
-            (settings.least_nodes(), settings)
-        }
-    };
+    let (nodes, settings) =
+        match table.bounded("nodes", 1, u8::MAX)?.or(deployment.map(Deployment::nodes)) {
+            Some(nodes) => (nodes, read(Some(nodes))?),
+            None => {
+                let settings = read(None)?;
+                (settings.least_nodes(), settings)
+            }
+        };
     let cluster = Cluster { nodes, settings, policy: policy(root, above)? };
     // A cluster above `MAX_NODES` is normally reduced later, so its size is not checked here. But
     // `clocks` and `[past]` have a value for each node, and are parsed before that reduction. With
@@ -186,7 +210,10 @@ fn cluster<'t>(
     if nodes <= MAX_NODES || has_clocks || root.get("past").is_some() {
         cluster.check().map_err(|problem| table.problem(problem))?;
     }
-    Ok((cluster, Placement::of(&own, nodes)?))
+    match deployment {
+        Some(deployment) => Ok((cluster, deployment.placement.clone())),
+        None => Ok((cluster, Placement::of(root, &own, nodes)?)),
+    }
 }
 
 /// Parses `[policy]`, the protocol decisions that can be changed to re-create known bugs. Entries

@@ -27,7 +27,8 @@ pub(super) enum Style {
 
 /// The text of the scenario file, with an empty line between blocks.
 pub(super) fn file(scenario: &Scenario, style: Style) -> String {
-    let mut blocks = vec![head(scenario), reaches(scenario), cluster(scenario), policy(scenario)];
+    let mut blocks = vec![head(scenario), reaches(scenario), cluster(scenario)];
+    blocks.extend([ring(scenario), policy(scenario)]);
     blocks.extend(clients(scenario));
     blocks.extend([past(scenario), membership(scenario), faults(scenario)]);
     blocks.extend([expiry(scenario), search(scenario), outcomes(scenario), expect(scenario)]);
@@ -130,6 +131,11 @@ fn cluster(scenario: &Scenario) -> Vec<Line> {
     lines
 }
 
+fn ring(scenario: &Scenario) -> Vec<Line> {
+    let lines = scenario.placement.ring.lines().into_iter();
+    under(line("[ring]", "of a real cluster"), lines.map(|(text, comment)| line(text, comment)))
+}
+
 fn policy(scenario: &Scenario) -> Vec<Line> {
     let choices = scenario.cluster.policy.unsafe_choices();
     let choices = choices.map(|(decision, choice)| plain(format!("{decision} = \"{choice}\"")));
@@ -201,7 +207,7 @@ fn faults(scenario: &Scenario) -> Vec<Line> {
     });
     let lost = scenario.lost_zone();
     let lost =
-        lost.map(|zone| line(format!("zone-loss = \"{zone}\""), "no other zone loses disks"));
+        lost.map(|zone| line(format!("zone-loss = {}", quoted(zone)), "no other zone loses disks"));
     let head = [line("[faults]", "total budgets")].into_iter();
     // Omit newer kinds of fault whose budget is 0, so that earlier versions can read the file.
     let is_printed = |fault: &&Fault| Fault::USUAL.contains(fault) || faults[**fault] > 0;

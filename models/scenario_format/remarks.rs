@@ -18,6 +18,8 @@ pub struct Spelling {
     /// The nodes of the whole cluster, if it was reduced to a smaller one (see `large.rs`).
     /// Otherwise empty.
     pub(super) members: Vec<super::large::Member>,
+    /// The names, weights and zones of all `members`.
+    pub(super) whole: super::Placement,
     /// The number of nodes to keep as a sample, if a large cluster cannot be reduced safely. With
     /// `None`, such a scenario is refused.
     pub(super) sample_size: Option<u8>,
@@ -84,7 +86,7 @@ pub fn remarks(scenario: &Scenario) -> Vec<String> {
     let Spelling { has_handoff, has_local_one, ref members, .. } = scenario.spelling;
     let mut all = Vec::from_iter(super::large::remark(scenario));
     let zones = members.iter().flat_map(|member| &member.zone).chain(&scenario.placement.zones);
-    all.extend(dynamo_text_files::spelling::similar_zones(zones));
+    all.extend(dynamo_text_files::spelling::similar_zones(zones.filter(|zone| !zone.is_empty())));
     if has_handoff && is_handoff_misleading(scenario) {
         all.push("Unlike in Cassandra, strict quorums keep no hints for a dead node, even with handoff = \"on\". For its hints, use a spare node, sloppy quorums, `put k pw=2` and `get k strict`.".into());
     }

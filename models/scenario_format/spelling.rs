@@ -8,7 +8,7 @@ use dynamo_text_files::spelling::{self, normalise_setting, switch};
 use toml::de::{DeTable, DeValue};
 
 /// The keys outside `[cluster]` whose values are free text, and must not be normalised.
-const VERBATIM: [&str; 4] = ["title", "note", "zone-loss", "down"];
+const VERBATIM: [&str; 5] = ["title", "names", "note", "zone-loss", "down"];
 
 /// The keys outside `[cluster]` that take `on` or `off`, and so also accept `true` and `false`. The
 /// keys of `FaultSwitch` do too, but are not listed here.
@@ -16,6 +16,11 @@ const SWITCHES: [&str; 3] = ["restored-disks", "tombstones", "hints"];
 
 pub(super) fn normalise(table: &mut DeTable<'_>) {
     spelling::normalise(table, normalise_value);
+}
+
+/// Normalises the keys of all tables, and leaves the values as they are.
+pub(super) fn normalise_keys(table: &mut DeTable<'_>) {
+    spelling::normalise(table, |_, _| {});
 }
 
 fn normalise_value(key: &str, value: &mut DeValue<'_>) {

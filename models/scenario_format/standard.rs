@@ -2,25 +2,24 @@
 //! `dynamo check --n 3`. The clients and their requests are chosen here.
 
 use crate::Expectation;
-use crate::down::{nodes_of_zone, take_down};
-use crate::large::reduce_or_sample;
-use crate::placement::check_zone;
+use crate::down::{nodes_called, take_down};
 use crate::remarks::{mark_chosen_clients, name_handoff};
-use crate::{Cluster, Faults, MAX_NODES, Op, Problem, Property, Quorum, Scenario, Settings, Step};
+use crate::{
+    Cluster, Faults, MAX_NODES, Op, Placement, Problem, Property, Quorum, Scenario, Settings, Step,
+};
 use dynamo_protocol::policy::Policy;
-use dynamo_protocol::ring::Member;
 
 /// Everything that the user has said about the cluster and the question.
 pub struct StandardScenario<'a> {
     /// The settings of the cluster.
     pub settings: Settings,
-    /// The number of nodes, unless `zoned_members` lists them.
+    /// The number of nodes.
     pub nodes: usize,
-    /// The members of a cluster with zones.
-    pub zoned_members: Option<&'a [Member]>,
+    /// The names, weights and zones of all nodes, if they are those of a real cluster.
+    pub placement: Placement,
     /// The faults that may happen.
     pub faults: Faults,
-    /// The zones whose nodes are down from the start.
+    /// The zones and nodes that are down from the start.
     pub zones_down: &'a [String],
     /// The properties to check. If the list is empty, the scenario gets the usual ones.
     pub properties: &'a [Property],
@@ -36,39 +35,30 @@ pub struct StandardScenario<'a> {
 impl StandardScenario<'_> {
     /// Returns the scenario, or says why the model cannot check such a cluster.
     pub fn build(&self) -> Result<Scenario, Problem> {
-        let count = self.zoned_members.map_or(self.nodes, <[Member]>::len);
-        let nodes = u8::try_from(count).unwrap_or(u8::MAX);
+        let nodes = u8::try_from(self.nodes).unwrap_or(u8::MAX);
         let cluster = Cluster { nodes, settings: self.settings, policy: Policy::default() };
         let searched = if cluster.n > MAX_NODES { nodes } else { nodes.min(MAX_NODES) };
         Cluster { nodes: searched, ..cluster }.check()?;
         self.faults.check(&cluster)?;
         let mut scenario = self.with_clients(cluster);
-        let members = self.zoned_members.unwrap_or_default();
-        scenario.placement.zones = zone_names(members);
-        let names =
-            Vec::from_iter(members.iter().map(|member| member.zone.clone().unwrap_or_default()));
+        scenario.placement = self.placement.clone();
         let mut down = Vec::new();
         for zone in self.zones_down {
-            down.extend(nodes_of_zone(&names, zone)?);
+            down.extend(nodes_called(&self.placement, self.nodes, zone)?);
         }
         if self.names_handoff {
             name_handoff(&mut scenario);
         }
         scenario.note.get_or_insert_default().push_str(&self.note);
         select_properties(&mut scenario, self.properties);
-        if let Some(most) = self.sample_size.map(|most| most.min(MAX_NODES))
-            && nodes > most
-        {
-            reduce_or_sample(&mut scenario, count, &down, most)?;
-        } else if nodes > MAX_NODES || !down.is_empty() {
-            take_down(&mut scenario, &down)?;
-        }
+        scenario.spelling.sample_size = self.sample_size.map(|most| most.min(MAX_NODES));
+        take_down(&mut scenario, &down)?;
         Ok(scenario)
     }
 
     /// Returns a scenario on `cluster` whose clients are able to violate the asked properties.
     fn with_clients(&self, cluster: Cluster) -> Scenario {
-        let (faults, has_zones) = (self.faults, self.zoned_members.is_some());
+        let (faults, has_zones) = (self.faults, !self.placement.zones.is_empty());
         let needs_writes =
             |property: &Property| Scenario::needs_writes(*property, cluster.versioning);
         let mut scenario = if self.properties == [Property::NoLostWrite]
@@ -86,6 +76,8 @@ impl StandardScenario<'_> {
             // to be tried in every role (owner, fallback or neither), and it might be down.
             scenario.clients.iter_mut().flatten().for_each(|step| step.contact = None);
             scenario.note = Some("Each request may go to any node.".into());
+        } else if self.placement.is_real() && cluster.nodes > cluster.n {
+            scenario.note = Some("Some requests have a fixed node.".into());
         }
         if self.properties.is_empty() {
             let is_asked = |it: &Property| scenario.expect.iter().any(|(asked, _)| asked == it);
@@ -139,16 +131,4 @@ fn with_second_writer(mut scenario: Scenario) -> Scenario {
     scenario.title = format!("Standard ({n},{r},{w}): two clients write and read one key");
     scenario.note = Some("Both puts go to one node.".into());
     scenario
-}
-
-/// Returns the zone name of each member. If a member has no zone, or a name is not valid in a
-/// scenario file, all zones get numbered names such as `zone0` instead.
-pub fn zone_names(members: &[Member]) -> Vec<String> {
-    let fits = |zone: &String| check_zone(zone).is_ok();
-    let number = |(index, member): (usize, &Member)| {
-        let first = members.iter().position(|it| it.zone.is_some() && it.zone == member.zone);
-        format!("zone{}", first.unwrap_or(index))
-    };
-    let names: Option<_> = members.iter().map(|it| it.zone.clone().filter(fits)).collect();
-    names.unwrap_or_else(|| members.iter().enumerate().map(number).collect())
 }

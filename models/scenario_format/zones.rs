@@ -32,16 +32,25 @@ pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), Scen
         (faults.zone_cuts, faults.budgets[Fault::Partition]) = (true, cuts);
     }
     if let Some(zone) = table.string(LOSS)? {
-        let Some(first) = zones.iter().position(|known| known == zone) else {
-            return Err(match Vec::from_iter(zones.iter().map(String::as_str)).as_slice() {
-                [] => fail(LOSS, "zone-loss needs zones", add_zones),
-                names => table.problem_with(LOSS, unknown("zone", zone, names)),
-            });
+        let Some(first) = zones.iter().position(|known| known == zone && !zone.is_empty()) else {
+            return Err(
+                match Vec::from_iter(
+                    zones.iter().map(String::as_str).filter(|name| !name.is_empty()),
+                )
+                .as_slice()
+                {
+                    [] => fail(LOSS, "zone-loss needs zones", add_zones),
+                    names => table.problem_with(LOSS, unknown("zone", zone, names)),
+                },
+            );
         };
-        faults.lost_zone = Some(first as u8);
+        let Ok(first) = u8::try_from(first) else {
+            return Err(fail(LOSS, "the zone has none of the first 256 nodes", "name another"));
+        };
+        faults.lost_zone = Some(first);
         if table.integer(Fault::DiskLoss.budget())?.is_none() {
-            let nodes = zones.iter().filter(|known| *known == zone).count() as u8;
-            faults.budgets[Fault::DiskLoss] = nodes.min(MAX_BUDGET);
+            let nodes = zones.iter().filter(|known| *known == zone).count();
+            faults.budgets[Fault::DiskLoss] = nodes.min(MAX_BUDGET.into()) as u8;
         }
     }
     Ok(())

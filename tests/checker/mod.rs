@@ -7,6 +7,7 @@ pub(crate) mod event_order;
 pub(crate) mod explore;
 mod front_ends;
 mod museum;
+mod node_files;
 mod oracles;
 mod outcomes;
 mod overclaims;

@@ -110,7 +110,7 @@ fn a_flag_gives_a_scenario_as_many_nodes_as_its_file_can() {
 fn members_beyond_255_keep_their_count_and_their_numbers() {
     let file = node_file(&[&["a"; 298][..], &["b", "c"]].concat());
     let text = out(&with_file(&file, "check --config f.toml --max-states 10 --json"));
-    assert!(text.contains("the 300 nodes") && text.contains("n298 and n299"), "{text}");
+    assert!(text.contains("the 300 nodes") && text.contains("298 and 299"), "{text}");
 }
 
 #[test]

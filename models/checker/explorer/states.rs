@@ -12,6 +12,7 @@ use crate::check::planning::goal::Goal;
 use crate::cluster_model::hashed::fingerprint;
 use crate::cluster_model::{Action, ClusterModel};
 use crate::cluster_model::{BEYOND_THE_BOUND, WithinBound};
+use crate::scenario::NodeNumbers;
 use crate::scenario::{Property, Sought};
 use crate::trace::{Trace, svg};
 use ::stateright::Model;
@@ -126,8 +127,10 @@ impl<'a, M: Encodes> States<'a, M> {
             action += BEYOND_THE_BOUND;
         }
         let mut text = cluster.state_in_words(trace.last());
+        let numbers = NodeNumbers::of(cluster.scenario());
         for (node, host) in trace.last().nodes.iter().enumerate() {
-            text.extend(cluster.stage(node, host).map(|stage| format!("\nn{node}: {stage}")));
+            let name = numbers.name(node as u64);
+            text.extend(cluster.stage(node, host).map(|stage| format!("\n{name}: {stage}")));
         }
         // Add a fingerprint. The page treats states with equal text as the same state, but the text
         // above omits details in which states can differ.

@@ -45,10 +45,33 @@ fn what_cannot_be_is_refused() {
         ("partitions = 2", "set partitions between 4 and 65536"),
         ("weights = [1, 2]", "weights has 2 values for 4 nodes: give one for each node"),
         ("weights = [1, 2, 0, 1]", "a weight is 0: set a weight between 1 and 8"),
-        ("zones = [\"a\", \"b\", \"\", \"a\"]", "zone \"\" is not a name"),
+        (&format!("zones = ['a', 'b', 'c', '{}']", "d".repeat(256)), "use 1 to 255 bytes"),
         ("zones = [1, 2, 3, 4]", "a zone is an integer"),
     ] {
         let message = refused(&RING.replace("w = 1", &format!("w = 1\n{lines}")));
+        assert!(message.contains(said), "{lines}: {message}");
+    }
+}
+
+#[test]
+fn a_real_ring_is_printed_whole_and_a_wrong_one_is_refused() {
+    let with_ring = |lines: &str| {
+        format!(
+            "format = 1\ncluster = {{ nodes = 2, n = 1, r = 1, w = 1, zones = ['East \"1\"', ''] }}\n\
+             client = [{{ steps = ['put k@B'] }}]\n[ring]\n{lines}"
+        )
+    };
+    let lists = |count| format!("names = ['a', 'B']\nlists = [{}]", "[1, 0],".repeat(count));
+    let scenario = parse(&with_ring(&(lists(512) + "\nids = [9, 3]\nomitted = 2"))).unwrap();
+    assert_eq!(parse(&scenario.to_toml()).unwrap(), scenario);
+    for (lines, said) in [
+        ("names = ['B']", "names has 1 values for 2 nodes"),
+        ("names = ['B', 'B']", "cannot be called"),
+        ("names = ['a', 'B']\nids = [1]", "ids is not a number for each node"),
+        ("names = ['a', 'B']\nlists = [[0, 0]]", "lists cannot be used"),
+        (&lists(513), "lists cannot be used"),
+    ] {
+        let message = refused(&with_ring(lines));
         assert!(message.contains(said), "{lines}: {message}");
     }
 }

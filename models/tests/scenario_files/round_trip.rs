@@ -173,7 +173,7 @@ fn placement(nodes: u8, which: u8) -> Placement {
     let usual = Placement::default();
     match which % 3 {
         0 => usual,
-        1 => Placement { weights: (0..nodes).map(|node| node + 2).collect(), ..usual },
+        1 => Placement { weights: (0..nodes).map(|node| u32::from(node) + 2).collect(), ..usual },
         _ => {
             let zones = (0..nodes).map(|node| format!("zone-{}", node / 2)).collect();
             Placement { zones, ..usual }

@@ -8,6 +8,7 @@ use super::strategy::{self, Member, Strategy};
 use crate::encoding::Extended;
 use crate::ids::NodeId;
 use crate::membership::LayoutHash;
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -50,6 +51,33 @@ impl Layout {
             _ => Vec::new(),
         };
         Ok(Layout::of(Content { strategy, n: Extended::Byte(n), members: sorted, owners }))
+    }
+
+    /// Like [`Layout::new`], but each member then gets its index in `members` as its id. Every key
+    /// keeps its owners. The model checker and the simulator number their nodes in this way.
+    pub fn numbered_in_order(
+        strategy: Strategy,
+        n: u8,
+        mut members: Vec<Member>,
+    ) -> Result<Layout, LayoutError> {
+        let layout = Layout::new(strategy, n, members.clone())?;
+        let mut numbers = BTreeMap::new();
+        for (number, member) in (0..).map(NodeId).zip(&mut members) {
+            numbers.insert(core::mem::replace(&mut member.id, number), number);
+        }
+        let owners = layout.owners().iter().map(|owner| numbers[owner]).collect();
+        Layout::with_owners(strategy, n, members, owners)
+    }
+
+    /// Creates a layout in which `owners` has the first owner of each partition, as
+    /// [`Layout::owners`] returns them.
+    pub fn with_owners(
+        strategy: Strategy,
+        n: u8,
+        members: Vec<Member>,
+        owners: Vec<NodeId>,
+    ) -> Result<Layout, LayoutError> {
+        Layout::try_from(Content { strategy, n: Extended::Byte(n), members, owners })
     }
 
     fn of(content: Content) -> Layout {

@@ -7,7 +7,7 @@ use crate::check::{Report, with_delays};
 use crate::cluster_model::Kind;
 use crate::cluster_model::numbers::counted;
 use crate::scenario::{Batches, Fault, FaultSwitch, Membership, Property, Scenario, Versioning};
-use crate::scenario::{NodeNumbers, Task::Command, Task::Request, is_calm, written};
+use crate::scenario::{NodeNumbers, Task::Command, Task::Request, is_calm};
 use dynamo_protocol::ids::NodeId;
 
 /// The text of the row `stamps` if a coordinator may raise the timestamp of a write.
@@ -252,7 +252,7 @@ impl Report {
         // The rows for the keys and the clients show the numbers that the user knows.
         let numbers = NodeNumbers::of(scenario);
         let node_names =
-            |nodes: &[NodeId]| joined(nodes.iter().map(|node| NodeId(numbers.number(node.0))), " ");
+            |nodes: &[NodeId]| joined(nodes.iter().map(|node| numbers.name(node.0)), " ");
         for key in self.model.plan().keys() {
             let preference_list = self.model.config().ring().preference_list(key);
             let mut row = format!("{key}: {}", node_names(preference_list.primaries()));
@@ -262,24 +262,23 @@ impl Report {
             }
             rows.push((Label::Key, row));
         }
-        let with_user_numbers = numbers.contacts(scenario);
         for (client, steps) in scenario.clients.iter().enumerate() {
             let requests =
-                (0..steps.len()).map(|index| written(&with_user_numbers, Request(client, index)));
+                (0..steps.len()).map(|index| numbers.task(scenario, Request(client, index), ""));
             rows.push((Label::Client, format!("c{client}: {}", joined(requests, ", "))));
         }
         if scenario.has_cart() {
             rows.push((Label::Cart, scenario.cart.to_string()));
         }
         for earlier_write in &scenario.past {
-            rows.push((Label::Before, earlier_write.to_string()));
+            rows.push((Label::Before, numbers.past(earlier_write)));
         }
 
         if let Some(membership) = &scenario.membership {
             rows.push((Label::Members, format!("the first {} of the nodes", membership.founders)));
             for (operator, orders) in membership.operators.iter().enumerate() {
-                let commands =
-                    (0..orders.len()).map(|index| written(scenario, Command(operator, index)));
+                let commands = (0..orders.len())
+                    .map(|index| numbers.task(scenario, Command(operator, index), ""));
                 rows.push((Label::Operator, format!("{operator}: {}", joined(commands, ", "))));
             }
             for owners in self.space.placed.owners() {

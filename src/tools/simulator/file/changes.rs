@@ -47,8 +47,7 @@ impl Simulation {
         let most = u8::try_from(founders).unwrap_or(u8::MAX);
         let [n, r, w] = [self.cluster.n, self.cluster.r, self.cluster.w].map(|it| it.min(most));
         let settings = Replication { n, r, w }.over(&self.cluster);
-        let layout = settings.layout(self.members()[..founders as usize].to_vec())?;
-        Ok(Config::founded_as(self.cluster.name.as_deref(), settings, layout)?)
+        self.founded_by(founders, settings)
     }
 
     pub(crate) fn levels(&self) -> Result<Vec<Level>> {

@@ -4,12 +4,12 @@
 use crate::file::demands::{Demand, demand_on};
 use crate::file::setup::{Choice, Contact, Mix, Property, Simulation};
 use crate::file::setup::{MAX_CLIENTS, MAX_KEYS, MAX_MS, MAX_NODES, MAX_SKEW_MS};
-use crate::file::targets::Target;
 use anyhow::{Context as _, Result, bail, ensure};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::limits::MAX_VALUE_BYTES;
-use dynamo_protocol::ring::Member;
+use dynamo_protocol::ring::{Layout, Member};
+use dynamo_protocol::settings::Settings;
 use dynamo_protocol::versions::Versioning;
 use dynamo_server::cluster::ClusterTable;
 use std::fmt::Display;
@@ -64,6 +64,10 @@ impl Simulation {
     pub fn check(&self) -> Result<()> {
         let (load, network) = (&self.load, &self.network);
         within("nodes", self.nodes, 1, MAX_NODES)?;
+        for (key, count) in [("names", self.names.len()), ("ids", self.ids.len())] {
+            let nodes = self.nodes as usize;
+            ensure!(count == 0 || count == nodes, "{key} has {count} values; give {nodes}");
+        }
         within("load.clients", load.clients, 1, MAX_CLIENTS)?;
         within("load.keys", load.keys, 1, MAX_KEYS)?;
         within("load.duration-ms", load.duration_ms, 1, MAX_MS)?;
@@ -82,7 +86,7 @@ impl Simulation {
             }
         }
         for zone in &load.zones {
-            self.check_target("load.zones", &Target::Zone(zone.clone()))?;
+            self.check_zone("load.zones", zone)?;
         }
         let lacks_zones = load.contact == Contact::Zone && load.zones.is_empty();
         ensure!(
@@ -183,7 +187,33 @@ impl Simulation {
 
     /// Builds the protocol core's configuration from this setup.
     pub fn config(&self) -> Result<Config> {
-        self.cluster.config(self.members()).map_err(|error| anyhow::anyhow!("[cluster]: {error}"))
+        let checked = self.cluster.check(&self.members()).map_err(anyhow::Error::from);
+        let config = checked.and_then(|()| self.founded_by(self.nodes, self.cluster.settings));
+        config.map_err(|error| anyhow::anyhow!("[cluster]: {error}"))
+    }
+
+    /// Returns the configuration of a cluster that the first `founders` nodes found.
+    pub(crate) fn founded_by(&self, founders: u32, settings: Settings) -> Result<Config> {
+        let mut members = self.members();
+        members.truncate(founders as usize);
+        for (member, id) in members.iter_mut().zip(&self.ids) {
+            member.id = NodeId(*id);
+        }
+        let layout = Layout::numbered_in_order(settings.strategy, settings.n, members)?;
+        Ok(Config::founded_as(self.cluster.name.as_deref(), settings, layout)?)
+    }
+
+    /// Returns this setup with one node less.
+    pub(crate) fn without_last_node(&self) -> Simulation {
+        let mut smaller = Simulation { nodes: self.nodes - 1, ..self.clone() };
+        smaller.names.truncate(smaller.nodes as usize);
+        smaller.ids.truncate(smaller.nodes as usize);
+        smaller
+    }
+
+    /// The name of the node with this number.
+    pub(crate) fn name(&self, node: u32) -> String {
+        self.names.get(node as usize).cloned().unwrap_or_else(|| format!("n{node}"))
     }
 
     pub(crate) fn members(&self) -> Vec<Member> {
@@ -194,9 +224,9 @@ impl Simulation {
         let ClusterTable { weights, zones, .. } = &self.cluster;
         Member {
             id: NodeId(id.into()),
-            name: format!("n{id}"),
+            name: self.name(id),
             weight: weights.get(id as usize).copied().unwrap_or(1),
-            zone: zones.get(id as usize).cloned(),
+            zone: zones.get(id as usize).filter(|zone| !zone.is_empty()).cloned(),
             address: String::new(),
         }
     }

@@ -38,6 +38,12 @@ pub struct Simulation {
     pub title: String,
     /// Number of nodes.
     pub nodes: u32,
+    /// The name of each node. By default n0, n1, and so on.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub names: Vec<String>,
+    /// The id of each node, for ties on the ring.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ids: Vec<u64>,
     /// The settings of the cluster, as in a node's configuration.
     pub cluster: ClusterTable,
     /// Whether nodes and clients seal (encrypt and authenticate) their datagrams.

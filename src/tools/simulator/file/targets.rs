@@ -1,33 +1,23 @@
-//! The nodes that a fault or a link names, by their numbers or by their zone.
+//! The nodes that a fault or a link names, by their numbers, their names or their zone.
 
 use crate::file::setup::{Event, Simulation};
 use anyhow::{Result, ensure};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use std::fmt;
 
 /// One node, or all nodes of one zone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(untagged, expecting = "expected the number of a node, or the name of a zone")]
+#[serde(untagged, expecting = "expected the number of a node, or the name of a node or a zone")]
 pub enum Target {
-    /// The node with this number.
+    /// The node with this number. The first node has the number 0.
     Node(u32),
-    /// The nodes of the zone with this name.
-    Zone(String),
+    /// The nodes of the zone with this name, or else the node with this name.
+    Name(String),
 }
 
 impl From<u32> for Target {
     fn from(node: u32) -> Target {
         Target::Node(node)
-    }
-}
-
-impl fmt::Display for Target {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Target::Node(node) => write!(f, "n{node}"),
-            Target::Zone(zone) => write!(f, "zone {zone}"),
-        }
     }
 }
 
@@ -38,10 +28,31 @@ impl Simulation {
         for target in targets {
             match target {
                 Target::Node(node) => nodes.push(*node),
-                Target::Zone(zone) => nodes.extend(self.nodes_of_zone(zone)),
+                Target::Name(zone) if self.has_zone(zone) => nodes.extend(self.nodes_of_zone(zone)),
+                Target::Name(name) => nodes.extend(self.node_called(name)),
             }
         }
         nodes
+    }
+
+    fn has_zone(&self, zone: &str) -> bool {
+        !zone.is_empty() && self.cluster.zones.iter().any(|own| own == zone)
+    }
+
+    fn node_called(&self, name: &str) -> Option<u32> {
+        (0..self.nodes).find(|node| self.name(*node) == name)
+    }
+
+    /// Describes the fault of `event` without its times, as in `crash zone a`.
+    pub(crate) fn describe(&self, event: &Event) -> String {
+        let (key, targets) = event.fault().unwrap_or_default();
+        let mut words = vec![key.to_owned()];
+        words.extend(targets.into_iter().map(|target| match target {
+            Target::Node(node) => self.name(node),
+            Target::Name(zone) if self.has_zone(&zone) => format!("zone {zone}"),
+            Target::Name(name) => name,
+        }));
+        words.join(" ")
     }
 
     pub(crate) fn nodes_of_zone(&self, zone: &str) -> Vec<u32> {
@@ -57,12 +68,22 @@ impl Simulation {
                 let last = self.nodes - 1;
                 ensure!(*node <= last, "{place} names node {node}; the last one is {last}");
             }
-            Target::Zone(zone) => {
-                let zones = BTreeSet::from_iter(&self.cluster.zones);
-                ensure!(!zones.is_empty(), "{place} names zone {zone:?}; set `zones` in [cluster]");
-                ensure!(zones.contains(zone), "{place} names zone {zone:?}; use one of {zones:?}");
+            Target::Name(name) if self.node_called(name).is_some() => {}
+            Target::Name(name) if self.names.is_empty() => self.check_zone(place, name)?,
+            Target::Name(name) => {
+                let known = self.cluster.zones.iter().chain(&self.names);
+                let known = BTreeSet::from_iter(known.filter(|known| !known.is_empty()));
+                ensure!(self.has_zone(name), "{place} names {name:?}; use one of {known:?}");
             }
         }
+        Ok(())
+    }
+
+    /// Like [`Simulation::check_target`], where only a zone is allowed.
+    pub(crate) fn check_zone(&self, place: &str, zone: &String) -> Result<()> {
+        let zones = BTreeSet::from_iter(self.cluster.zones.iter().filter(|own| !own.is_empty()));
+        ensure!(!zones.is_empty(), "{place} names zone {zone:?}; set `zones` in [cluster]");
+        ensure!(zones.contains(zone), "{place} names zone {zone:?}; use one of {zones:?}");
         Ok(())
     }
 }
@@ -86,14 +107,5 @@ impl Event {
 
     pub(crate) fn lasts_at(&self, ms: f64) -> bool {
         self.at_ms <= ms && ms < self.at_ms + self.for_ms
-    }
-}
-
-/// Prints the fault without its times, as in `crash zone a`.
-impl fmt::Display for Event {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (key, targets) = self.fault().unwrap_or_default();
-        f.write_str(key)?;
-        targets.iter().try_for_each(|target| write!(f, " {target}"))
     }
 }

@@ -122,13 +122,15 @@ pub(crate) struct Refiner {
     max_steps: u64,
     shadows: BTreeMap<NodeId, Shadow>,
     keys: Vec<Key>,
+    /// The name of each node; empty if the nodes have the default names.
+    names: Vec<String>,
     pub(crate) tally: Tally<Deviation>,
 }
 
 impl Refiner {
-    pub(crate) fn new(seed: u64, max_steps: u64) -> Refiner {
+    pub(crate) fn new(seed: u64, max_steps: u64, names: Vec<String>) -> Refiner {
         let (steps, shadows, keys, tally) = Default::default();
-        Refiner { seed, steps, max_steps, shadows, keys, tally }
+        Refiner { seed, steps, max_steps, shadows, keys, names, tally }
     }
 
     /// Prepares to compare a node with the proved model. Call this before the node starts on
@@ -164,7 +166,8 @@ impl Refiner {
             }
             self.steps += 1;
             let (seed, step, at_ms) = (self.seed, self.steps, now.ms() as u64);
-            let deviation = |what| Deviation { seed, step, at_ms, node: id.to_string(), what };
+            let name = || self.names.get(id.0 as usize).cloned().unwrap_or_else(|| id.to_string());
+            let deviation = |what| Deviation { seed, step, at_ms, node: name(), what };
             match shadow.follow(input, &effects, &mut self.keys) {
                 (Verdict::Follows | Verdict::Outside(_), Some(breach)) => {
                     self.tally.deviated += 1;

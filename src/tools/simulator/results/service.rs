@@ -202,7 +202,7 @@ impl Service {
             let faults = if is_whole {
                 vec![format!("{} faults", events.len())]
             } else {
-                lasting.map(ToString::to_string).collect()
+                lasting.map(|event| setup.describe(event)).collect()
             };
             let zones = vec![Seen::default(); setup.load.zones.len().max(1)];
             phases.push(Phase { from_ms, to_ms, faults, zones });

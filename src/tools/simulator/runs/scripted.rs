@@ -47,6 +47,8 @@ impl Scripted {
         let setup = Simulation {
             title: String::new(),
             nodes: config.ring().nodes().len() as u32,
+            names: Vec::new(),
+            ids: Vec::new(),
             cluster: (*config.settings()).into(),
             sealed: false,
             timers: Default::default(),

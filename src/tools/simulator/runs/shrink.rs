@@ -103,7 +103,7 @@ const CHANGES: [&Change; 14] = [
     &|s| network(s, |n| n.duplicate = 0.0),
     &|s| network(s, |n| n.latency = setup::Latency::All(Delay::Constant(1.0))),
     &|s| Some(Simulation { machines: Machines::default(), ..s.clone() }),
-    &|s| Some(Simulation { nodes: s.nodes - 1, ..s.clone() }),
+    &|s| Some(s.without_last_node()),
     &|s| load(s, |l| l.mix.delete = 0.0),
     &|s| load(s, |l| l.mix.update = 0.0),
 ];

@@ -212,7 +212,8 @@ impl World {
         let host = &mut self.hosts[node as usize];
         self.refiner.check(NodeId(node.into()), host.disk_mut(), self.now);
         if let Some(count) = host.disk_mut().reads.excess.take() {
-            let what = format!("n{node} stalls: it reads {count} records in one step");
+            let what =
+                format!("{} stalls: it reads {count} records in one step", self.setup.name(node));
             self.judge.wrong(Property::NoFalseFailure, self.now, what);
         }
         host.reaps = reaps;

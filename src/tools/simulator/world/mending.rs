@@ -187,7 +187,8 @@ impl World {
                 Some((_, answer)) => format!("{answer:?}"),
                 None => "no answer".into(),
             };
-            let what = format!("n{node} gives a {kind} after all faults: {answer}");
+            let what =
+                format!("{} gives a {kind} after all faults: {answer}", self.setup.name(node));
             self.judge.wrong(Property::NoFalseFailure, self.now, what);
         }
         self.clients.by_hand.clear();

@@ -244,7 +244,7 @@ impl World {
             sockets: prepared.has_library.then(Sockets::default),
             ledger: Ledger::new(setup.load.keys),
             judge: Judge::new(setup.load.keys, is_register),
-            refiner: Refiner::new(seed, steps),
+            refiner: Refiner::new(seed, steps, setup.names.clone()),
             outcome: Outcome { service: Service::new(setup), ..Outcome::default() },
             counters: Counters::default(),
         };

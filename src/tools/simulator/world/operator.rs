@@ -192,7 +192,8 @@ impl World {
                     }
                     false => !node.is_member(),
                 };
-                (!knows || node.is_settling()).then(|| format!("{} is in {known}", node.id()))
+                (!knows || node.is_settling())
+                    .then(|| format!("{} is in {known}", self.setup.name(node.id().0 as u32)))
             },
         )
     }

@@ -216,7 +216,7 @@ fn nodes(run: &Trace, before: &State, after: &State) -> Markup {
                 @let is_down = matches!(host.process, Process::Down(_));
                 @let (old, copies) = (copies(old), copies(host));
                 div.node.down[is_down].changed[old != copies] {
-                    dt { "n" (numbers.number(number as u64)) @if is_down { " is down" } }
+                    dt { (numbers.name(number as u64)) @if is_down { " is down" } }
                     @if let Some(stage) = run.model.stage(number, host) { dd.empty { (stage) } }
                     @if copies.is_empty() && old.is_empty() { dd.empty { "no copy" } }
                     @for copy in old.iter().filter(|copy| !copies.contains(copy)) { dd { del { (copy) } } }

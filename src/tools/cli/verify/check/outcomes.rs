@@ -11,9 +11,7 @@ use dynamo_models::check::{Check, Finding, Method, Outcome, Report, with_delays}
 use dynamo_models::cluster_model::numbers::counted;
 use dynamo_models::cluster_model::waits_for_a_change;
 use dynamo_models::scenario::{Ending, Fault, Op, OutcomeClaim, Scenario};
-use dynamo_models::scenario::{
-    MAX_OUTCOMES, NodeNumbers, OPEN, Task, lack_of_nodes, remarks, written,
-};
+use dynamo_models::scenario::{MAX_OUTCOMES, NodeNumbers, OPEN, Task, lack_of_nodes, remarks};
 use dynamo_models::trace::TraceFile;
 use serde_json::{Value, json};
 use std::process::ExitCode;
@@ -89,7 +87,9 @@ pub(super) fn list(args: &CheckArgs) -> anyhow::Result<ExitCode> {
 /// command each name stands for, and which value each put writes.
 pub(super) fn requests(scenario: &Scenario) -> String {
     let puts = scenario.puts();
-    let scenario = &NodeNumbers::of(scenario).contacts(scenario);
+    let numbers = NodeNumbers::of(scenario);
+    // Write `@2` as `@n2`, as traces do, so that the reader sees that the number is a node.
+    let written = |task| numbers.task(scenario, task, "n");
     let scripts = scenario.clients.iter().enumerate().map(|(client, steps)| {
         let steps = steps.iter().enumerate().map(|(index, step)| {
             let put = puts
@@ -97,18 +97,17 @@ pub(super) fn requests(scenario: &Scenario) -> String {
                 .find(|it| (it.client, it.index) == (client, index) && step.op != Op::Delete);
             let value = put.map_or(String::new(), |put| format!(" (v{})", put.value));
             let task = Task::Request(client, index);
-            format!("{task} is {}{value}", written(scenario, task))
+            format!("{task} is {}{value}", written(task))
         });
         Vec::from_iter(steps).join(", ")
     });
     let mut all = Vec::from_iter(scripts);
     for (operator, orders) in scenario.membership.iter().flat_map(|it| &it.operators).enumerate() {
         for task in (0..orders.len()).map(|index| Task::Command(operator, index)) {
-            all.push(format!("{task} is {}", written(scenario, task)));
+            all.push(format!("{task} is {}", written(task)));
         }
     }
-    // Write `@2` as `@n2`, as traces do, so that the reader sees that the number is a node.
-    paragraph("Requests: ", &all.join("; ").replace('@', "@n"))
+    paragraph("Requests: ", &all.join("; "))
 }
 
 /// Returns a sentence that says how many of the verdicts on outcomes are unexpected, inconclusive

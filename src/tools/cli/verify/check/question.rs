@@ -2,13 +2,12 @@
 
 use super::{DelaysArg, WithArg};
 use crate::settings::SettingFlags;
-use crate::verify::members::{Members, ZonesArg};
+use crate::verify::members::ZonesArg;
 use crate::verify::scenarios;
 use clap::Args;
 use dynamo_models::scenario::{Choice, Fault, Faults, MAX_NODES, Problem, Property, Scenario};
-use dynamo_models::scenario::{StandardScenario, refit, select_properties, zone_names};
-use dynamo_protocol::ring::Member;
-use dynamo_protocol::settings::{SETTINGS, Settings};
+use dynamo_models::scenario::{Deployment, Placement, StandardScenario, refit, select_properties};
+use dynamo_protocol::settings::Settings;
 use dynamo_udp::config::NodeConfig;
 use jiff::{Span, SpanRelativeTo};
 use std::path::{Path, PathBuf};
@@ -18,7 +17,7 @@ use std::time::Duration;
 #[derive(Args, Default)]
 #[group(skip)]
 pub(in crate::verify) struct ClusterFlags {
-    /// Check the settings, nodes and zones of this node configuration file. Other flags override them
+    /// Check the settings, nodes and ring of this node configuration file. Other flags override them
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     #[command(flatten)]
@@ -109,41 +108,23 @@ impl Question {
         Ok(())
     }
 
-    /// Returns the `[cluster]` settings that `--config` or `--zones` gives. They replace the
-    /// settings of a scenario. Returns `None` if neither flag is given.
-    fn replacement(&self) -> anyhow::Result<Option<toml::Table>> {
+    /// Returns the cluster that `--config` or `--zones` describes, or `None` without these flags.
+    fn deployment(&self) -> anyhow::Result<Option<Deployment>> {
         let file = self.flags.config.as_deref();
         let Some(members) = self.flags.zones.members(file)? else { return Ok(None) };
-        let mut table = match file {
-            Some(file) => toml::Table::try_from(NodeConfig::read(file)?.cluster.settings)?,
-            None => toml::Table::new(),
-        };
-        table.insert("nodes".into(), (members.all.len() as i64).into());
-        if members.has_zones() {
-            table.insert("zones".into(), zone_names(&members.all).into());
-        }
-        Ok(Some(table))
+        let settings = file.map(NodeConfig::read).transpose()?.map(|node| node.cluster.settings);
+        Ok(Some(Deployment { settings, placement: Placement::of_members(&members.all) }))
     }
 
     /// Loads the scenario in `file`, on the cluster of `--config` or `--zones` if one is given.
     pub(in crate::verify) fn load(&self, file: &Path) -> anyhow::Result<Scenario> {
-        let Some(replacement) = self.replacement()? else { return scenarios::load(file) };
-        // Replace the `[cluster]` table in the TOML first, and only then parse it as a scenario.
-        // The file's other tables may name zones that only the new cluster has.
-        let mut root: toml::Table =
-            match dynamo_text_files::toml_text::read(&scenarios::text(file)?) {
-                Ok(root) => root,
-                Err(error) => return scenarios::load(file).and(Err(error.into())),
-            };
-        let own = root.remove("cluster").and_then(|cluster| cluster.try_into().ok());
-        let mut cluster: toml::Table = own.unwrap_or_default();
-        cluster.retain(|key, _| {
-            let is_replaced = self.has_config() && SETTINGS.iter().any(|known| known.key == key);
-            !is_replaced && key != "zones" && key != "weights"
-        });
-        cluster.extend(replacement);
-        root.insert("cluster".into(), cluster.into());
-        Scenario::parse(&root.to_string(), "").map_err(|error| {
+        let Some(deployment) = self.deployment()? else { return scenarios::load(file) };
+        let (text, name) = (scenarios::text(file)?, file.display().to_string());
+        Scenario::parse_on(&text, &name, Some(&deployment)).map_err(|error| {
+            // An error with a column is one of TOML syntax, which the cluster cannot cause.
+            if error.column.is_some() {
+                return error.into();
+            }
             let (file, flag) = (file.display(), self.member_flag());
             anyhow::anyhow!("{file} with{flag}: {}", Problem::new(error.message, error.help))
         })
@@ -180,16 +161,17 @@ impl Question {
         };
         let FaultFlags { budgets: faults, zones_down, .. } =
             self.faults.clone().unwrap_or_default();
-        let zoned = self.zoned(&settings)?;
+        let nodes = self.flags.nodes.map_or(nodes, usize::from);
+        let placement = self.placement(&settings, nodes)?;
         let request = StandardScenario {
             settings,
-            nodes: self.flags.nodes.map_or(nodes, usize::from),
-            zoned_members: zoned.as_deref(),
+            nodes: if placement.is_real() { placement.ring.names.len() } else { nodes },
+            placement,
             faults,
             zones_down: &zones_down,
             properties: &self.property,
             names_handoff: self.is_given("handoff"),
-            note: self.note(zoned.is_some()),
+            note: self.note(),
             sample_size: self.has_config().then(|| self.flags.nodes.unwrap_or(MAX_NODES)),
         };
         let mut scenario = request.build()?;
@@ -201,22 +183,11 @@ impl Question {
         self.flags.settings.keys().any(|key| key == setting) || self.with.chooses(setting)
     }
 
-    /// Returns the sentences for the scenario's note that say where its settings and nodes come
+    /// Returns the sentence for the scenario's note that says where its settings and nodes come
     /// from, if that is a configuration file.
-    fn note(&self, has_zones: bool) -> String {
-        match &self.flags.config {
-            Some(file) if has_zones => format!(
-                " The settings and zones are those of {}. n0, n1, ... are its nodes in their order, \
-                 with equal weights.",
-                file.display()
-            ),
-            Some(file) => format!(
-                " The settings are those of {}. One key is asked for, so it does not matter how the \
-                 ring is partitioned, nor what nodes weigh.",
-                file.display()
-            ),
-            None => String::new(),
-        }
+    fn note(&self) -> String {
+        let Some(file) = &self.flags.config else { return String::new() };
+        format!(" The settings and nodes are those of {}.", file.display())
     }
 
     /// Returns the scenario file for `--print`. `named` lists the scenarios given on the command
@@ -231,18 +202,23 @@ impl Question {
         }
     }
 
-    /// Returns the cluster's members as `--config` or `--zones` describes them. Returns `None` if
-    /// neither flag is given, or if no member has a zone.
-    fn zoned(&self, settings: &Settings) -> anyhow::Result<Option<Vec<Member>>> {
-        let members =
-            self.flags.zones.members(self.flags.config.as_deref())?.filter(Members::has_zones);
-        let Some(Members { all: members, source: file, .. }) = members else { return Ok(None) };
-        let count = members.len();
+    /// Returns the names, weights and zones that `--config` or `--zones` gives. A cluster without
+    /// zones shrinks or grows to `nodes` nodes. One with zones keeps all its members.
+    fn placement(&self, settings: &Settings, nodes: usize) -> anyhow::Result<Placement> {
+        let Some(members) = self.flags.zones.members(self.flags.config.as_deref())? else {
+            return Ok(Placement::default());
+        };
+        let mut placement = Placement::of_members(&members.all);
+        if !members.has_zones() {
+            placement.resize(nodes);
+            return Ok(placement);
+        }
+        let (file, count) = (&members.source, members.all.len());
         anyhow::ensure!(
             usize::from(self.flags.nodes.unwrap_or(0).max(settings.n)) <= count,
             "{file} has the zones of only {count} nodes: ask for fewer, or write a scenario with `zones`"
         );
-        Ok(Some(members))
+        Ok(placement)
     }
 
     fn cluster(&self) -> anyhow::Result<Option<(usize, Settings)>> {

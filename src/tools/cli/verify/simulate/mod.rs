@@ -11,6 +11,7 @@ use super::{cores, heed_interruptions, is_interrupted, judged, say};
 use crate::settings::SettingFlags;
 use anyhow::{Context as _, bail};
 use clap::Args;
+use dynamo_models::scenario::Placement;
 use dynamo_server::cluster::ClusterTable;
 use dynamo_simulator::sweep_until;
 use dynamo_simulator::{Outcome, Property, Refine, Seeds, Shard, Simulation, Sum};
@@ -39,7 +40,7 @@ pub(crate) struct SimulateArgs {
     /// The setup: cluster, clients and faults [default: five nodes and a mix of all faults]
     #[arg(value_name = "FILE")]
     file: Option<PathBuf>,
-    /// Take the nodes, their zones, the settings and the timers from this node configuration file
+    /// Take the nodes, their ring, the settings and the timers from this node configuration file
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     #[command(flatten)]
@@ -122,12 +123,8 @@ impl SimulateArgs {
                 let config = NodeConfig::read(file)?;
                 let members = super::members::of(&config);
                 (simulation.nodes, simulation.timers) = (members.len() as u32, config.lengths());
-                let weights = members.iter().map(|member| member.weight).collect();
-                let mut zones = Vec::new();
-                if members.iter().any(|member| member.zone.is_some()) {
-                    // Give each member without a zone a zone of its own, named after the member.
-                    zones.extend(members.into_iter().map(|one| one.zone.unwrap_or(one.name)));
-                }
+                let Placement { weights, zones, ring } = Placement::of_members(&members);
+                (simulation.names, simulation.ids) = (ring.names, ring.ids);
                 simulation.cluster = ClusterTable { nodes: None, weights, zones, ..config.cluster };
             }
             let settings = &mut simulation.cluster.settings;

@@ -110,7 +110,7 @@ impl World {
             return;
         }
         if !host.is_restored {
-            let what = format!("n{node} takes its healthy disk for a backup");
+            let what = format!("{} takes its healthy disk for a backup", self.setup.name(node));
             self.judge.wrong(Property::NoFalseFailure, self.now, what);
         }
         host.is_restored &= host.server.must_stop();
