@@ -235,7 +235,7 @@ impl ActorCluster {
         });
         let asked = self.cluster.request_of(before, action);
         let asked = asked.filter(|_| !matches!(action, Action::Repeat { .. }));
-        answers.retain(|(id, _)| is_received(*id, before, action, &after));
+        answers.retain(|(id, _)| is_received(&self.cluster, *id, (before, &after), action));
         answers.dedup_by_key(|(id, _)| *id);
         if asked.is_some() || !answers.is_empty() {
             history.record(asked, answers, &reaped(&self.cluster, &after));
@@ -261,10 +261,16 @@ fn one_placement(scenario: &Scenario, variant: Variant) -> Result<ClusterModel, 
 }
 
 /// Whether the client received the answer to request `id` in this step.
-fn is_received(id: RequestId, before: &State, action: &Action, after: &State) -> bool {
-    let done = |state: &State| u64::from(state.run.clients[client_of(id.client)].done);
-    (done(before) + 1, done(after)) == (id.sequence, id.sequence)
-        && !matches!(action, Action::LoseAnswer { client, .. } if *client == client_of(id.client))
+fn is_received(
+    cluster: &ClusterModel,
+    id: RequestId,
+    (before, after): (&State, &State),
+    action: &Action,
+) -> bool {
+    let client = client_of(id.client);
+    cluster.current_id(&before.run, client) == id
+        && cluster.current_id(&after.run, client) != id
+        && !matches!(action, Action::LoseAnswer { client: loser, .. } if *loser == client)
 }
 
 /// Lets our own search engine explore the actors. Unlike the Stateright `Model`, this interface

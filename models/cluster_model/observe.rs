@@ -8,8 +8,7 @@
 //! they are not checked here.
 
 use crate::rules::ClusterModel;
-use crate::rules::client::Answered;
-use crate::state::plan::request_id;
+use crate::rules::answers::Answered;
 use crate::state::{Network, Nodes, State, Violated};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{Answer, Request};
@@ -49,11 +48,7 @@ impl ClusterModel {
         let mut violated = Violated::default();
         self.call_all(&mut state, clients);
         while let Some((client, answer)) = self.next_answer(&state, clients) {
-            let id = request_id(
-                client,
-                state.run.clients[client].session,
-                usize::from(state.run.clients[client].done),
-            );
+            let id = self.current_id(&state.run, client);
             let Some(answered) = self.answer(&mut state, id, answer) else { break };
             self.judge_seen(&state, &answered, &mut violated);
             self.call_all(&mut state, clients);
@@ -72,10 +67,10 @@ impl ClusterModel {
         for answer in answers {
             let step = usize::from(state.run.clients[client].done);
             self.replay_call(&mut state, client, step);
-            let id = request_id(client, state.run.clients[client].session, step);
+            let id = self.current_id(&state.run, client);
             self.answer(&mut state, id, answer);
         }
-        Some(self.request(&state, client, answers.len()))
+        Some(self.request(&state, client))
     }
 
     /// Records in `state` that each client has sent its next request, if `clients` shows that it
@@ -113,7 +108,7 @@ impl ClusterModel {
     fn replay_call(&self, state: &mut State, client: usize, step: usize) {
         if let Some(next) = self.plan().step(client, step) {
             let node = NodeId(next.contact.unwrap_or(0).into());
-            self.begin(state, client, step, node);
+            self.begin(state, client, node);
         }
     }
 }

@@ -117,6 +117,9 @@ fn set(scenario: &mut Scenario, key: &str, value: &str) -> Result<(), Problem> {
         (down::KEY, _) => {
             return Err(Problem::new("the scenario has `down` already", "change it in the file"));
         }
+        (super::WRITE_AFTER_FAILED_GET, _) => {
+            scenario.writes_after_failed_get = value.parse::<Switch>()?.is_on();
+        }
         ("keys", _) => scenario.search.keys = Some(value.parse()?),
         ("nodes", _) => set_nodes(scenario, value)?,
         ("expiry", _) if value == "off" => scenario.expiry = Expiry::default(),

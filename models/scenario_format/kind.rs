@@ -9,7 +9,7 @@ named! {
     pub enum Kind: "kind of action" {
         /// A client sends a request.
         Call = "call",
-        /// A client gives up on a request that its node has lost.
+        /// A client gives up on a request, because its node is down or has lost the request.
         GiveUp = "give-up",
         /// An extra client reads a key, after all other clients have finished.
         FinalRead = "final-read",
@@ -73,6 +73,10 @@ named! {
         Suspect = "suspect",
         /// Tombstones or a hint expire.
         Expire = "expire",
+        /// A client omits a write, because its get of the key has failed.
+        Omit = "omit",
+        /// A client begins a new session, because a node has forgotten its old one.
+        NewSession = "new-session",
         /// A timer fires that a user's variant of the protocol has set.
         Custom = "variant-timer",
     }
@@ -180,6 +184,11 @@ impl Kind {
             Kind::Fill | Kind::MakeRoom => may(Fault::FullDisk),
             Kind::Suspect => cluster.nodes > 1 && may(Fault::Suspicion),
             Kind::Expire => scenario.expiry.is_on(),
+            Kind::Omit => scenario.may_omit_a_write() && suspects,
+            Kind::NewSession => {
+                let crash_forgets = cluster.durability != Durability::Durable || faults.restored_disks;
+                may(Fault::DiskLoss) || (goes_down && crash_forgets)
+            }
             Kind::Repeat => may(Fault::RepeatedPut),
             // Only a user's variant of the protocol has custom timers, and a scenario does not say
             // whether the nodes run a variant.

@@ -9,6 +9,7 @@
 //! f = 1                        # stores that vanish under durable-f, nodes down under available-*
 //! batches = "shipped"          # or "small": one item in each page, batch and leaf of a Merkle tree
 //! cart = "observed-remove"     # or "union": how clients merge the siblings of a cart
+//! write-after-failed-get = "off"  # or "on": a client writes although its get of the key has failed
 //! note = "what is fixed, and why"
 //! reaches = ["read-repair"]    # mechanisms that some run must exercise
 //! setup = ["order 0", "moving"]  # what has happened before the exploration begins ([`SetupStep`])
@@ -36,7 +37,7 @@
 //! # names = ["x", "y", "z"]    # steps and faults may use them in place of numbers
 //!
 //! [[client]]
-//! # get, put, put-blind or delete, a key, and optionally the node asked and this request's quorum
+//! # get, put, put-blind, delete or delete-blind, a key, and optionally a node and a quorum
 //! steps = ["get k", "put k@0", "get k sloppy", "put k@1 strict"]
 //! # or, for a key that is a cart: steps = ["get cart", "add milk to cart@0", "remove eggs from cart"]
 //!
@@ -165,7 +166,7 @@ pub use ring::RealRing;
 pub use search::{Keys, SearchBounds};
 pub use setup::SetupStep;
 pub use standard::{StandardScenario, select_properties};
-pub use steps::{Op, Put, Step, stem};
+pub use steps::{Op, Put, Step, WRITE_AFTER_FAILED_GET, stem};
 pub use switches::FaultSwitch;
 
 use dynamo_protocol::named;
@@ -233,6 +234,9 @@ pub struct Scenario {
     pub batches: Batches,
     /// How clients merge concurrent versions (siblings) of a shopping cart.
     pub cart: Merge,
+    /// Whether a client sends a write although its last get of the key has failed. The write then
+    /// has the context of an earlier get, or none.
+    pub writes_after_failed_get: bool,
     /// The number of failures to tolerate: lost disks for [`Property::DurableF`], and nodes that
     /// are down for [`Property::AvailableWrites`] and [`Property::AvailableReads`]. At most
     /// `cluster.nodes`. If the nodes have zones, it counts zones.
@@ -430,6 +434,7 @@ impl Scenario {
             tier: Tier::Default,
             batches: Batches::Shipped,
             cart: Merge::ObservedRemove,
+            writes_after_failed_get: false,
             f: 1,
             note: None,
             cluster,

@@ -1,7 +1,7 @@
 //! Finds the features of a scenario that rule out a *shortcut* of the checker: the abstraction, the
 //! symmetry reduction, or the plain actor model.
 
-use super::{Faults, Scenario};
+use super::{Faults, Scenario, cannot_fail};
 
 /// Each field names the feature of a scenario that prevents one shortcut, for use in messages.
 pub struct Obstacles {
@@ -40,6 +40,7 @@ impl Scenario {
             schedule: _,
             batches: _,
             cart: _,
+            writes_after_failed_get: _,
             cluster: _,
             placement: _,
             setup: _,
@@ -72,10 +73,14 @@ impl Scenario {
         let lasting = lasting.then_some("lasting faults");
         let late_puts = late_puts.then_some("late puts");
         let down = (!down.is_none()).then_some("`down`");
+        // A plain client actor sends exactly one request for each step of its script.
+        let reads_first = self.puts().iter().any(|put| self.may_read_first(put.client, put.index));
+        let reads_first = reads_first.then_some("a delete that reads first");
+        let omits = (self.may_omit_a_write() && !cannot_fail(self)).then_some("an omitted write");
         Obstacles {
             to_abstraction: late_puts,
             to_symmetry: after.or(late_puts),
-            to_plain_actors: after.or(lasting).or(down).or(late_puts),
+            to_plain_actors: after.or(lasting).or(down).or(late_puts).or(reads_first).or(omits),
         }
     }
 }

@@ -179,10 +179,7 @@ pub fn conditions_of(line: &ClientOutcome) -> &[NodeCondition] {
 pub fn in_words(line: &ClientOutcome, scenario: &Scenario) -> String {
     let mut parts = Vec::new();
     for (request, relation, ending) in BTreeSet::from_iter(line.tests()) {
-        let op = match scenario.clients[request.0][request.1].op {
-            Op::PutBlind => Op::Put,
-            op => op,
-        };
+        let op = scenario.clients[request.0][request.1].op.noun();
         let values =
             ending.siblings("a tombstone", "a value that no client has sent").join(" beside ");
         let (returns, other) =
@@ -272,7 +269,7 @@ fn ending(text: &str, (name, step): (&str, &Step), scenario: &Scenario) -> Resul
     }
     let puts = scenario.puts().into_iter().enumerate().filter(|(_, put)| put.step.key == step.key);
     let known = BTreeMap::from_iter(puts.map(|(index, put)| match put.step.op {
-        Op::Delete => ("deleted".to_string(), Puts::default()),
+        Op::Delete | Op::DeleteBlind => ("deleted".to_string(), Puts::default()),
         _ => (format!("v{}", put.value), Puts::one(index)),
     }));
     let names = || values.split('|').map(str::trim);

@@ -2,7 +2,7 @@
 
 use super::after::{Task, written};
 use super::cluster::is_implied;
-use super::{Batches, FORMAT, Fault, Merge, Scenario, Schedule, Tier};
+use super::{Batches, FORMAT, Fault, Merge, Scenario, Schedule, Tier, WRITE_AFTER_FAILED_GET};
 use dynamo_protocol::ring::Strategy;
 use dynamo_protocol::settings::Given;
 use std::fmt::Write;
@@ -81,6 +81,10 @@ fn head(scenario: &Scenario) -> Vec<Line> {
     }
     if scenario.has_cart() || scenario.cart != Merge::ObservedRemove {
         lines.push(line(format!("cart = \"{}\"", scenario.cart), "how clients merge siblings"));
+    }
+    if scenario.writes_after_failed_get {
+        let text = format!("{WRITE_AFTER_FAILED_GET} = \"on\"");
+        lines.push(line(text, "clients ignore the errors of their gets"));
     }
     if let Some(note) = &scenario.note {
         lines.push(plain(format!("note = {}", quoted(note))));

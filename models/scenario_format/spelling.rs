@@ -12,7 +12,8 @@ const VERBATIM: [&str; 5] = ["title", "names", "note", "zone-loss", "down"];
 
 /// The keys outside `[cluster]` that take `on` or `off`, and so also accept `true` and `false`. The
 /// keys of `FaultSwitch` do too, but are not listed here.
-const SWITCHES: [&str; 3] = ["restored-disks", "tombstones", "hints"];
+const SWITCHES: [&str; 4] =
+    ["restored-disks", "tombstones", "hints", super::WRITE_AFTER_FAILED_GET];
 
 pub(super) fn normalise(table: &mut DeTable<'_>) {
     spelling::normalise(table, normalise_value);

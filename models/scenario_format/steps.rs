@@ -1,8 +1,8 @@
-//! The steps of a client's script: `get KEY`, `put KEY`, `put-blind KEY` or `delete KEY`. Each may
-//! be followed by `@NODE`, and then by a consistency level and a kind of quorum. `cart.rs` has the
-//! steps that change a cart.
+//! The steps of a client's script: `get KEY`, `put KEY`, `put-blind KEY`, `delete KEY` or
+//! `delete-blind KEY`. Each may be followed by `@NODE`, and then by a consistency level and a kind
+//! of quorum. `cart.rs` has the steps that change a cart.
 
-use super::{Edit, MAX_KEY_CHARS, Problem, Quorum, levels};
+use super::{Edit, MAX_KEY_CHARS, Problem, Quorum, Scenario, levels};
 use dynamo_protocol::named;
 use std::{fmt, str::FromStr};
 
@@ -15,8 +15,62 @@ named! {
         Put = "put",
         /// Writes a new value without a context, whatever the client has read.
         PutBlind = "put-blind",
-        /// Writes a tombstone that replaces the versions of the key that the client has read.
+        /// Deletes as the client library does. The client first reads the key, unless it has done
+        /// so since its last write of the key. A tombstone then replaces the versions that it read.
         Delete = "delete",
+        /// Writes a tombstone without reading first. The tombstone replaces the versions of the key
+        /// that the client has read earlier, if any.
+        DeleteBlind = "delete-blind",
+    }
+}
+
+impl Op {
+    /// Whether the operation writes a tombstone.
+    pub fn is_delete(self) -> bool {
+        matches!(self, Op::Delete | Op::DeleteBlind)
+    }
+
+    /// Whether a client omits this operation after its get of the key has failed, as an application
+    /// that checks its errors does.
+    pub fn relies_on_a_get(self) -> bool {
+        matches!(self, Op::Put | Op::Delete)
+    }
+
+    /// Returns `get`, `put` or `delete`, for use in a sentence.
+    pub fn noun(self) -> &'static str {
+        match self {
+            Op::Get => "get",
+            Op::Put | Op::PutBlind => "put",
+            Op::Delete | Op::DeleteBlind => "delete",
+        }
+    }
+}
+
+/// The key of a scenario that makes clients send a write although their get of its key has failed.
+pub const WRITE_AFTER_FAILED_GET: &str = "write-after-failed-get";
+
+impl Scenario {
+    /// Returns the operation of the last step before step `index` of `client` that has the same key.
+    pub fn previous_op(&self, client: usize, index: usize) -> Option<Op> {
+        let script = &self.clients[client];
+        script[..index].iter().rfind(|step| step.key == script[index].key).map(|step| step.op)
+    }
+
+    /// Whether step `index` of `client` is a `delete` that has to read its key in some run. Right
+    /// after a get of the key it has not: the get succeeds, or the delete is not sent.
+    pub fn may_read_first(&self, client: usize, index: usize) -> bool {
+        self.clients[client][index].op == Op::Delete
+            && (self.writes_after_failed_get || self.previous_op(client, index) != Some(Op::Get))
+    }
+
+    /// Whether some client has a write that it omits if an earlier get of the same key fails.
+    pub fn may_omit_a_write(&self) -> bool {
+        let follows_a_get = |put: &Put<'_>| {
+            let earlier = &self.clients[put.client][..put.index];
+            earlier.iter().any(|step| step.op == Op::Get && step.key == put.step.key)
+        };
+        !self.writes_after_failed_get
+            && self.puts().iter().any(|put| put.step.op.relies_on_a_get() && follows_a_get(put))
     }
 }
 
@@ -43,7 +97,7 @@ impl Step {
         Step { op, edit: None, key: "k".into(), contact, quorum: None }
     }
 
-    /// Whether the step writes: a put, a blind put or a delete.
+    /// Whether the step writes: a put or a delete, blind or not.
     pub fn is_put(&self) -> bool {
         self.op != Op::Get
     }

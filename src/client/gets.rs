@@ -46,7 +46,7 @@ fn is_result(answer: &Option<Answer>) -> bool {
 
 fn lacks_owner(answer: &Option<Answer>) -> bool {
     matches!(answer, Some(Answer::Found { replicas, .. } | Answer::NotFound { replicas, .. })
-        if outcome::are_fallbacks(replicas))
+        if replicas.are_fallbacks())
 }
 
 impl Gets<'_> {

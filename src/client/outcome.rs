@@ -45,20 +45,15 @@ impl Read {
     /// overwrite that value, but becomes its sibling.
     pub fn is_in_doubt(&self) -> bool {
         matches!(self, Read::NotFound { deletes, replicas, .. }
-            if deletes.is_empty() && are_fallbacks(replicas))
+            if deletes.is_empty() && replicas.are_fallbacks())
     }
 
     /// Returns whether only fallback nodes answered this read, whether or not they found a value.
     /// The key's owners may then have further values, which a write with this read's context does
     /// not replace.
     pub fn misses_owners(&self) -> bool {
-        matches!(self, Read::Found { replicas, .. } | Read::NotFound { replicas, .. } if are_fallbacks(replicas))
+        matches!(self, Read::Found { replicas, .. } | Read::NotFound { replicas, .. } if replicas.are_fallbacks())
     }
-}
-
-/// Whether only fallbacks have answered.
-pub(super) fn are_fallbacks(replicas: &Replicas) -> bool {
-    replicas.primaries.is_empty() && !replicas.fallbacks.is_empty()
 }
 
 /// The error of any request except a put. Puts have their own error type.

@@ -105,7 +105,10 @@ impl SequentialSpec for Siblings {
 /// includes the client's session, which is unknown here. So the result has an id for every possible
 /// session.
 pub(crate) fn reaped(cluster: &ClusterModel, state: &State) -> Writes {
-    let names = |(client, step)| (0..=step as u8).map(move |first| request_id(client, first, step));
+    let names = |(client, step): (usize, usize)| {
+        let last = state.run.clients[client].session.max(step as u8);
+        (0..=last).map(move |session| request_id(client, session, step))
+    };
     state
         .run
         .ghost

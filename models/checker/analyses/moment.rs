@@ -224,7 +224,7 @@ impl Moment {
         }
         let step = |put: &&Put| Step {
             edit: None,
-            op: if put.value.is_none() { Op::Delete } else { Op::PutBlind },
+            op: if put.value.is_none() { Op::DeleteBlind } else { Op::PutBlind },
             // Always name the key `k`, because a real key may contain characters that a scenario
             // forbids. The preference list of `k` is n0, n1, ...
             key: "k".into(),

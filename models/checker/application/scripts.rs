@@ -6,7 +6,7 @@ use super::logs::{Answer, Logs, Place};
 use super::program::{Replies, Request};
 use super::{ApplicationError, Failed};
 use crate::scenario::UNTITLED;
-use crate::scenario::{ClientOutcome, MAX_KEY_CHARS, Scenario};
+use crate::scenario::{ClientOutcome, MAX_KEY_CHARS, Op, Scenario};
 use crate::trace::{Event, Trace};
 use dynamo_properties::bounded_history::MAX_PUTS;
 use dynamo_protocol::message;
@@ -102,7 +102,11 @@ impl Setting {
 /// Returns each client's requests as the steps of a scenario.
 fn steps_of(logs: &Logs) -> Vec<Vec<String>> {
     let names = key_names(logs);
-    let step = |(request, _): &(Request, _)| format!("{} {}", request.verb(), names[request.key()]);
+    // The log already has the read of each delete as a request of its own.
+    let step = |(request, _): &(Request, _)| match request {
+        Request::Delete(_) => format!("{} {}", Op::DeleteBlind, names[request.key()]),
+        _ => format!("{} {}", request.verb(), names[request.key()]),
+    };
     logs.0.iter().map(|log| log.iter().map(step).collect()).collect()
 }
 
@@ -116,6 +120,8 @@ fn parse(setting: &str, scripts: &str) -> Result<Scenario, ApplicationError> {
         scenario.title = "An application".into();
     }
     scenario.expect.clear();
+    // The user's code decides what a client does after a failed get.
+    scenario.writes_after_failed_get = true;
     Ok(scenario)
 }
 

@@ -38,6 +38,8 @@ pub struct Report {
     /// Whether the check has stopped although it could have searched further, as a quick check does
     /// after its fixed effort.
     pub(crate) is_paused: bool,
+    /// Whether a client omits a write in some run, because its get of the key has failed.
+    pub(crate) omits_writes: bool,
     pub(crate) limits_left: Limits,
     /// The properties that the user has written in Rust.
     pub(crate) own_properties: UserProperties,
@@ -85,6 +87,7 @@ impl Report {
             extent: None,
             followed_steps: None,
             is_paused: false,
+            omits_writes: false,
             limits_left: Limits::default(),
             own_properties: UserProperties::default(),
             application: None,

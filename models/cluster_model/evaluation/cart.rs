@@ -11,7 +11,7 @@ use crate::rules::history::cart_in;
 use crate::state::State;
 use dynamo_properties::bounded_history::{Ghost, Puts};
 use dynamo_protocol::cart::Contents;
-use dynamo_scenario::{Edit, Op};
+use dynamo_scenario::Edit;
 
 impl ClusterModel {
     /// Finds a violation of `no-lost-item`: an item was added to a cart and acknowledged, but is
@@ -55,7 +55,7 @@ impl ClusterModel {
             let cancels = |put: usize| {
                 let step = self.plan().step_of(put);
                 let removes = matches!(&step.edit, Some(Edit::Remove(other)) if other == item);
-                (removes || step.op == Op::Delete) && ghost.overwrote(put).has(add)
+                (removes || step.op.is_delete()) && ghost.overwrote(put).has(add)
             };
             (!later.iter().any(cancels)).then_some((add, item.as_str()))
         })

@@ -5,7 +5,7 @@
 use super::members::former;
 use super::shown::is_outside;
 use crate::rules::ClusterModel;
-use crate::rules::client::{Answered, Answers};
+use crate::rules::answers::{Answered, Answers};
 use crate::state::summary::{Copy, Disks, Dot};
 use crate::state::{Action, Disk, Envelope, Hashed, Host, State, Violated};
 use dynamo_properties::bounded_history::{Ghost, Puts};
@@ -206,7 +206,7 @@ impl ClusterModel {
         };
         let of_key = |operation| {
             let (client, step) = step_of(operation);
-            match plan.step(client, step) {
+            match plan.step(client, step).or_else(|| plan.delete_of_read(operation)) {
                 Some(step) => plan.key(step) == key,
                 // An operation that belongs to no client of the scenario is the checker's extra
                 // read at the end of the run. There is at most one such read, and it reads the key

@@ -16,7 +16,7 @@ impl Trace {
     /// Returns the request that `client` sends in `step`, with the user's numbers.
     pub(super) fn shown_request(&self, step: &Step, client: usize) -> Option<Request> {
         let before = self.before(self.place_of(step)?);
-        let request = self.model.request(before, client, before.run.clients[client].done.into());
+        let request = self.model.request(before, client);
         Some(self.model.numbering().map(&request))
     }
 

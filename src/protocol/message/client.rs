@@ -88,6 +88,14 @@ pub enum Answer {
     },
 }
 
+impl Answer {
+    /// Whether a get found nothing, but only fallbacks answered. The owners may have a value.
+    pub fn is_in_doubt(&self) -> bool {
+        matches!(self, Answer::NotFound { deletes, replicas, .. }
+            if deletes.is_empty() && replicas.are_fallbacks())
+    }
+}
+
 /// The outcome of a put, as derived from its `Answer`. The client library, the simulator and the
 /// model checker all use this type, so that they interpret answers in the same way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -122,6 +130,13 @@ pub struct Replicas {
     pub primaries: Vec<NodeId>,
     /// Fallback nodes, each of which answered in place of an owner.
     pub fallbacks: Vec<NodeId>,
+}
+
+impl Replicas {
+    /// Whether only fallbacks have answered, and no owner of the key.
+    pub fn are_fallbacks(&self) -> bool {
+        self.primaries.is_empty() && !self.fallbacks.is_empty()
+    }
 }
 
 /// Why a node has refused a request.

@@ -12,7 +12,7 @@ use super::known::{Theorem, searched};
 use crate::check::planning::goal::{Goal, mechanisms};
 use crate::check::{Finding, Outcome, Report, Status, Variation, with_delays};
 use crate::cluster_model::numbers::counted;
-use crate::cluster_model::{Explanation, kept_session, unnoticed_crash};
+use crate::cluster_model::{Explanation, unnoticed_crash};
 use crate::scenario::{ClientOutcome, Mechanism, Property, Scenario};
 use crate::scenario::{in_words, sought_line};
 use crate::trace::Trace;
@@ -417,14 +417,6 @@ impl Report {
         }
         conclusion.placement = space.placement_caveat();
         conclusion.gaps = self.gaps_of(finding);
-        // In the model, a client keeps its session, so a node that has lost its record of that
-        // session fails the client's next put. An outcome may be impossible only for that reason,
-        // and then it gets a remark.
-        if let Some(answers) = &conclusion.line
-            && let Some(remark) = kept_session(space.model(), answers)
-        {
-            conclusion.remarks.push(remark.into());
-        }
         conclusion.untried.extend(crate::scenario::lack_of_nodes(scenario));
         // The remaining limits are known only for built-in properties and for outcomes.
         if !is_property_or_outcome {

@@ -6,6 +6,7 @@
 use crate::check::{Report, with_delays};
 use crate::cluster_model::Kind;
 use crate::cluster_model::numbers::counted;
+use crate::scenario::WRITE_AFTER_FAILED_GET;
 use crate::scenario::{Batches, Fault, FaultSwitch, Membership, Property, Scenario, Versioning};
 use crate::scenario::{NodeNumbers, Task::Command, Task::Request, is_calm};
 use dynamo_protocol::ids::NodeId;
@@ -111,6 +112,9 @@ impl Report {
         }
         for clause in disturbances.into_iter().chain(self.space.placements()) {
             text += &format!(", {clause}");
+        }
+        if self.omits_writes {
+            text += &format!(", no write after a failed get ({WRITE_AFTER_FAILED_GET} = \"on\" sends it)");
         }
         if has_properties && !is_brief {
             text += self.model.leaves_out();

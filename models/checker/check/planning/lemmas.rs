@@ -14,7 +14,7 @@
 use crate::cluster_model::{Plan, Puts};
 use crate::ideal_store::{Bounds, Call, CallKind, Clients, IdealSearch, Point, Reply, Rule};
 use crate::scenario::{
-    ClientOutcome, Ending, MAX_STEPS, Op, Property, Scenario, Schedule, Versioning,
+    ClientOutcome, Ending, MAX_STEPS, Op, Property, Put, Scenario, Schedule, Versioning,
 };
 use crate::scenario::{Task, cannot_fail, contradicts, names_request};
 
@@ -57,10 +57,19 @@ pub fn ruling_out(scenario: &Scenario, line: &ClientOutcome) -> Option<Property>
 /// gives a stale read. The result is false if a run of that store has the answers, and also if the
 /// search could not visit all runs.
 pub fn needs_stale_read(scenario: &Scenario, line: &ClientOutcome) -> bool {
+    // Whether a delete reads first can depend on earlier answers, which a point does not record.
+    let reads_in_some_runs = |put: &Put<'_>| {
+        let previous = scenario.previous_op(put.client, put.index);
+        scenario.may_read_first(put.client, put.index)
+            && previous.is_some_and(|op| op == Op::Get || op.is_delete())
+    };
+    if scenario.puts().iter().any(reads_in_some_runs) {
+        return false;
+    }
     let mut scripts = Scripts { scenario, plan: Plan::new(scenario), line };
     let starts = Vec::from_iter((0..scenario.clients.len()).map(|client| point_of(client, 0)));
     // Allow all runs: any number of requests may fail, and a get may overlap other requests.
-    let bounds = Bounds { requests: MAX_STEPS, failures: None, has_instant_gets: false };
+    let bounds = Bounds { requests: 2 * MAX_STEPS, failures: None, has_instant_gets: false };
     let mut search = IdealSearch::new(&starts, Rule::Regular, bounds);
     while let Some(visit) = search.visit(&mut scripts) {
         let is_possible = scripts.have_all_answers(&visit.points);
@@ -83,22 +92,29 @@ struct Scripts<'a> {
     line: &'a ClientOutcome,
 }
 
-/// A client has finished between 0 and `MAX_STEPS` requests, so it can be at this many points.
-const POINTS_PER_CLIENT: usize = MAX_STEPS + 1;
+/// Each step has two points: an even one before the step, and an odd one after the read with which a
+/// delete begins. A client has finished between 0 and `MAX_STEPS` steps.
+const POINTS_PER_CLIENT: usize = 2 * (MAX_STEPS + 1);
 
 /// Returns the point at which `client` has finished this many requests. A point is one number that
 /// encodes both the client and its progress.
 fn point_of(client: usize, finished_requests: usize) -> Point {
-    client * POINTS_PER_CLIENT + finished_requests
+    client * POINTS_PER_CLIENT + 2 * finished_requests
 }
 
 /// The inverse of `point_of`. Returns the client, and the number of requests that it has finished.
 /// That number is also the index of the client's next request.
 fn client_and_step(point: Point) -> (usize, usize) {
-    (point / POINTS_PER_CLIENT, point % POINTS_PER_CLIENT)
+    (point / POINTS_PER_CLIENT, point % POINTS_PER_CLIENT / 2)
 }
 
 impl Scripts<'_> {
+    /// Whether the next request of the client at `point` is the read with which a delete begins.
+    fn reads_first(&self, point: Point) -> bool {
+        let (client, step) = client_and_step(point);
+        point.is_multiple_of(2) && self.scenario.may_read_first(client, step)
+    }
+
     /// Whether the clients at `points` have finished all requests that the sought outcome names.
     /// Their answers then match the outcome, because a run ends at any answer that contradicts it.
     fn have_all_answers(&self, points: &[Point]) -> bool {
@@ -143,8 +159,9 @@ impl Clients for Scripts<'_> {
         let step = self.plan.step(client, next_step)?;
         let kind = match step.op {
             Op::Get => CallKind::Get,
+            Op::Delete if self.reads_first(point) => CallKind::Get,
             Op::PutBlind => CallKind::BlindWrite,
-            Op::Put | Op::Delete => CallKind::Write,
+            Op::Put | Op::Delete | Op::DeleteBlind => CallKind::Write,
         };
         Some(Call { key: self.plan.key(step), kind })
     }
@@ -178,12 +195,12 @@ impl Clients for Scripts<'_> {
     fn after(&mut self, point: Point, reply: &Reply) -> Option<Point> {
         let request = client_and_step(point);
         let is_allowed = match reply {
+            Reply::Read(_) if self.reads_first(point) => return Some(point + 1),
             Reply::Stored => self.allows(request, Ending::Stored),
             // A failure of the ideal store stands for every kind of failure.
             Reply::Failed(_) => FAILURES.into_iter().any(|failure| self.allows(request, failure)),
             Reply::Read(senders) => self.allows(request, self.ending_of_get(senders)),
         };
-        // The points of one client are consecutive numbers.
-        if is_allowed { Some(point + 1) } else { None }
+        is_allowed.then(|| point_of(request.0, request.1 + 1))
     }
 }

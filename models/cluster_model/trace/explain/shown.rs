@@ -90,7 +90,7 @@ fn of_failure(failure: &mut Failure) -> Vec<&mut NodeId> {
         | F::SessionForgotten { node }
         | F::Unanswered { node }
         | F::NotSent { node } => vec![node],
-        F::Unrepaired | F::AnswerLost => Vec::new(),
+        F::Unrepaired | F::Omitted | F::AnswerLost => Vec::new(),
     }
 }
 

@@ -1,0 +1,72 @@
+//! Adds the failures of requests that the real model has only while a node is down.
+//!
+//! **A request may fail without any effect once its node has crashed.** In the real model, a client
+//! gives up on a node between its crash and its restart. Here these two are one step (`steps.rs`),
+//! which is even skipped if it changes nothing. So the request may fail at any time after that step,
+//! or spend the crash itself, just as a lost message does (`losses.rs`).
+
+use super::caches::{Caches, cached};
+use super::steps::Meet;
+use super::{AbstractState, Abstraction};
+use crate::packed::PackedAction;
+use crate::state::Action;
+use dynamo_protocol::ids::NodeId;
+use dynamo_scenario::Fault;
+use smallvec::SmallVec;
+
+impl Abstraction {
+    /// Calls `meet` with the states in which a client has given up on a crashed node, in place of
+    /// one of the calls in `offered`.
+    pub(super) fn requests_to_dead_nodes(
+        &self,
+        caches: &mut Caches,
+        state: &AbstractState,
+        offered: &[PackedAction],
+        meet: &mut Meet<'_>,
+    ) {
+        // In the last two cases a crashed node stays down, so the real rule applies.
+        if self.in_all(state, Fault::Crash) == 0 || self.restores() || self.faults_last(state) {
+            return;
+        }
+        let run = &self.real.parts.scenes[state.real.scene].run;
+        for client in 0..self.model().plan().clients() {
+            let mut contacts: SmallVec<[u8; 8]> = SmallVec::new();
+            for action in offered {
+                if matches!(self.real.parts.actions[action.number], Action::Call { client: caller, .. } if caller == client) {
+                    contacts.push(action.node);
+                }
+            }
+            // The request fails if all nodes of one group are down.
+            let group_size = if self.model().tries_all_nodes(run, client) { contacts.len() } else { 1 };
+            for group in contacts.chunks(group_size.max(1)) {
+                let Some(crashed) = self.after_crashes(caches, state, group) else { continue };
+                let give_up = Action::GiveUp { client, node: NodeId(group[0].into()) };
+                let name = 1 << 64 | (client as u128) << 8 | u128::from(group[0]);
+                let give_up = self.packed_action(caches, name, || give_up);
+                self.run(caches, (&crashed, true), give_up, meet);
+            }
+        }
+    }
+
+    /// Returns `state` with a crash spent for each of `nodes` that has not had one. Returns `None`
+    /// if the budget is too small.
+    fn after_crashes(&self, caches: &mut Caches, state: &AbstractState, nodes: &[u8]) -> Option<AbstractState> {
+        let mut after = state.clone();
+        for &node in nodes.iter().filter(|node| !state.lossy.has_node(**node)) {
+            if self.left(&after)[Fault::Crash] == 0 {
+                return None;
+            }
+            after = self.spend(caches, &after, Fault::Crash);
+            after.lossy = after.lossy.with_node(node);
+        }
+        Some(after)
+    }
+
+    /// Returns `action` in its compact form. `name` is the key of that result in the cache of
+    /// moves. It must be at least 2^32, because lower keys are the numbers of hosts.
+    pub(super) fn packed_action(&self, caches: &mut Caches, name: u128, action: impl FnOnce() -> Action) -> PackedAction {
+        let ask = |caches: &mut Caches| caches.abstraction.actions.add([self.real.pack_action(action())]);
+        let list = cached(caches, |answers| &mut answers.moves, name, ask);
+        caches.abstraction.actions.get(list)[0]
+    }
+}
