@@ -70,8 +70,10 @@ pub enum LocalEvent {
     Verify(Incarnation, ClientId),
     /// The node raises its rollback counter, see [`Input::Mark`].
     Mark,
-    /// The node's failure detector suspects this peer. See [`Input::Suspect`].
+    /// The node suspects this peer. See [`Input::Suspect`].
     Suspect(NodeId),
+    /// This peer has missed its heartbeats. See [`Input::Silent`].
+    Silent(NodeId),
     /// An operator gives these commands.
     Commands(Vec<Command>),
     /// A copy or a hint expires.
@@ -148,6 +150,7 @@ impl Actor for NodeActor {
             }
             LocalEvent::Mark => vec![Input::Mark],
             LocalEvent::Suspect(peer) => vec![Input::Suspect(peer)],
+            LocalEvent::Silent(peer) => vec![Input::Silent(peer)],
             LocalEvent::Commands(commands) => commands.into_iter().map(Input::Operator).collect(),
         };
         self.handle(state, inputs, out);

@@ -119,7 +119,6 @@ impl Scenario {
     pub fn asking_as(mut self, original: &Scenario) -> Scenario {
         (self.outcomes, self.sought) = (original.outcomes.clone(), original.sought);
         let (expect, questions) = (original.expect.clone(), original.questions.clone());
-        self.faults.only_unanswered = None;
         Scenario { expect, questions, ..self }
     }
 

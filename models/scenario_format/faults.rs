@@ -2,7 +2,7 @@
 
 use super::down::{self, Down};
 use super::zones;
-use super::{Cluster, FaultSwitch, MAX_BUDGET, MAX_CLIENTS, MAX_NODES, MAX_STEPS, Problem};
+use super::{Cluster, FaultSwitch, MAX_BUDGET, MAX_NODES, Problem};
 use dynamo_protocol::named;
 use dynamo_protocol::words::listed;
 use serde::{Deserialize, Serialize};
@@ -217,27 +217,6 @@ impl fmt::Display for FaultCounts {
     }
 }
 
-/// A set of requests. Each is given by the index of its client and the index of its step.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct RequestSet([[bool; MAX_STEPS]; MAX_CLIENTS]);
-
-impl RequestSet {
-    /// Whether the set has the request `step` of `client`.
-    pub fn contains(&self, client: usize, step: usize) -> bool {
-        self.0[client][step]
-    }
-}
-
-impl FromIterator<(usize, usize)> for RequestSet {
-    fn from_iter<I: IntoIterator<Item = (usize, usize)>>(requests: I) -> RequestSet {
-        let mut set = RequestSet(Default::default());
-        for (client, step) in requests {
-            set.0[client][step] = true;
-        }
-        set
-    }
-}
-
 /// The faults that a scenario allows. A kind of fault without a budget cannot happen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Faults {
@@ -267,9 +246,9 @@ pub struct Faults {
     /// Whether the file says `late-puts = "off"`. Otherwise a check tries late puts after its main
     /// search.
     pub excludes_late_puts: bool,
-    /// If set, only these requests may lose their answers, and other faults cannot use up the part
-    /// of `total` that the lost answers need. Only the checker sets this field.
-    pub only_unanswered: Option<RequestSet>,
+    /// If true, each put that the faults can leave in doubt may reach its node at any later time.
+    /// Only the checker sets this field, for its search after the main one.
+    pub doubtful_puts_are_late: bool,
     /// The members that are down until the clients have finished.
     pub down: Down,
     /// If true, a network partition may only cut between zones, and never splits a zone.
@@ -313,18 +292,16 @@ impl Faults {
         self.restored_disks && self.disk_check
     }
 
-    /// The budgets that remain after `spent`. All are 0 once the total is used up, except for the
-    /// lost answers that `only_unanswered` reserves.
+    /// Whether a put may reach its node after its client has given up.
+    pub fn has_late_puts(&self) -> bool {
+        self.late_puts || self.doubtful_puts_are_late
+    }
+
+    /// The budgets that remain after `spent`. All are 0 once the total is used up.
     #[inline]
     pub fn left(&self, spent: FaultCounts) -> FaultCounts {
-        if let Some(total) = self.total {
-            let unspent = self.budgets[Fault::LostAnswer].saturating_sub(spent[Fault::LostAnswer]);
-            let reserved = if self.only_unanswered.is_some() { unspent } else { 0 };
-            if spent.total() + reserved >= total {
-                let mut left = FaultCounts::default();
-                left[Fault::LostAnswer] = reserved;
-                return left;
-            }
+        if self.total.is_some_and(|total| spent.total() >= total) {
+            return FaultCounts::default();
         }
         let mut left = self.budgets;
         left.0.iter_mut().zip(spent.0).for_each(|(left, spent)| *left = left.saturating_sub(spent));

@@ -77,6 +77,8 @@ named! {
         Omit = "omit",
         /// A client begins a new session, because a node has forgotten its old one.
         NewSession = "new-session",
+        /// A client gives up on a put that the faults leave in doubt. The put stays in the network.
+        LatePut = "late-put",
         /// A timer fires that a user's variant of the protocol has set.
         Custom = "variant-timer",
     }
@@ -189,6 +191,7 @@ impl Kind {
                 let crash_forgets = cluster.durability != Durability::Durable || faults.restored_disks;
                 may(Fault::DiskLoss) || (goes_down && crash_forgets)
             }
+            Kind::LatePut => faults.doubtful_puts_are_late,
             Kind::Repeat => may(Fault::RepeatedPut),
             // Only a user's variant of the protocol has custom timers, and a scenario does not say
             // whether the nodes run a variant.

@@ -139,7 +139,7 @@ pub use dynamo_protocol::versions::Versioning;
 pub use error::{Problem, ScenarioError};
 pub use exhibit::{Enumerated, Exhibit, Museum};
 pub use expiry::Expiry;
-pub use faults::{Fault, FaultCounts, Faults, RequestSet};
+pub use faults::{Fault, FaultCounts, Faults};
 pub use faults::{cannot_fail, has_lasting_faults, is_calm};
 pub use kind::{HasKind, Kind};
 pub use large::{

@@ -1,12 +1,10 @@
-//! Finds the features of a scenario that rule out a *shortcut* of the checker: the abstraction, the
-//! symmetry reduction, or the plain actor model.
+//! Finds the features of a scenario that rule out a *shortcut* of the checker: the symmetry
+//! reduction, or the plain actor model.
 
 use super::{Faults, Scenario, cannot_fail};
 
 /// Each field names the feature of a scenario that prevents one shortcut, for use in messages.
 pub struct Obstacles {
-    /// The feature that prevents a search of the abstraction, the over-approximating model.
-    pub to_abstraction: Option<&'static str>,
     /// The feature that prevents the symmetry reduction between identical clients.
     pub to_symmetry: Option<&'static str>,
     /// The feature that prevents the use of Stateright's plain `ActorModel` of nodes and clients.
@@ -61,24 +59,22 @@ impl Scenario {
             skewed_clocks: _,
             excludes_skew: _,
             excludes_late_puts: _,
-            // This field is set only together with `late_puts`.
-            only_unanswered: _,
             zone_cuts: _,
             lost_zone: _,
             lasting,
             late_puts,
+            doubtful_puts_are_late,
             down,
         } = faults;
         let after = (!waits.is_empty()).then_some("`after`");
         let lasting = lasting.then_some("lasting faults");
-        let late_puts = late_puts.then_some("late puts");
+        let late_puts = (*late_puts || *doubtful_puts_are_late).then_some("late puts");
         let down = (!down.is_none()).then_some("`down`");
         // A plain client actor sends exactly one request for each step of its script.
         let reads_first = self.puts().iter().any(|put| self.may_read_first(put.client, put.index));
         let reads_first = reads_first.then_some("a delete that reads first");
         let omits = (self.may_omit_a_write() && !cannot_fail(self)).then_some("an omitted write");
         Obstacles {
-            to_abstraction: late_puts,
             to_symmetry: after.or(late_puts),
             to_plain_actors: after.or(lasting).or(down).or(late_puts).or(reads_first).or(omits),
         }

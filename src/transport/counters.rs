@@ -83,6 +83,7 @@ pub fn of_note(note: Note) -> &'static str {
         Note::Dropped => "dropped-copies",
         Note::Rehomed(_) => "rehomed-hints",
         Note::Imported => "imported",
+        Note::CutOff => "refused-cut-off",
         Note::OldDisk => "old-disks",
         Note::Ignored(Ignored::NotStarted) => "ignored-not-started",
         Note::Ignored(Ignored::BadStart) => "ignored-bad-start",

@@ -101,6 +101,7 @@ impl Steps {
             Event::Full(is_full) => local(LocalEvent::Full(*is_full)),
             Event::Verify(incarnation, latest) => local(LocalEvent::Verify(*incarnation, *latest)),
             Event::Suspect(peer) => local(LocalEvent::Suspect(*peer)),
+            Event::Silent(peer) => local(LocalEvent::Silent(*peer)),
             Event::Expire(name) => local(LocalEvent::Expire(name.clone())),
             Event::Mark => local(LocalEvent::Mark),
             Event::Commands(commands) => local(LocalEvent::Commands(commands.clone())),

@@ -32,7 +32,7 @@ impl Situation {
             Input::Start(Start::Restored { .. }) => "restart on an older disk".into(),
             Input::Client { request, .. } | Input::Overload(request) => first_word(request),
             Input::Peer { message, .. } => first_word(message),
-            Input::Suspect(_) => "suspicion".into(),
+            Input::Suspect(_) | Input::Silent(_) => "suspicion".into(),
             Input::Timer(timer) => format!("timer {}", first_word(timer)),
             Input::Clock { .. }
             | Input::Operator(_)

@@ -64,31 +64,6 @@ impl Logs {
         !refused.is_empty() && refused.is_disjoint(&returned)
     }
 
-    /// Whether a write fails as "maybe applied", and a get of its key that may come later does not
-    /// see it. Only such logs can depend on a *late put*: a write that reaches its node after the
-    /// client has given up.
-    pub(super) fn may_need_late_put(&self) -> bool {
-        for (place @ (writer, step), write, answer) in self.entries() {
-            let is_in_doubt =
-                matches!(answer, Answer::Failed(kind) if *kind != Some(Failed::NotApplied));
-            if !write.is_write() || !is_in_doubt {
-                continue;
-            }
-            for ((reader, read_step), get, answer) in self.entries() {
-                let Answer::Read { puts, has_tombstone } = answer else { continue };
-                let is_earlier = reader == writer && read_step < step;
-                let misses = match write.value() {
-                    Some(_) => !puts.contains(&place),
-                    None => !has_tombstone && !puts.is_empty(),
-                };
-                if get.key() == write.key() && !is_earlier && misses {
-                    return true;
-                }
-            }
-        }
-        false
-    }
-
     /// Whether the numbers of clients and requests are within the limits of a scenario. Only then
     /// can the model checker search for a run with these logs.
     pub(super) fn fits_a_scenario(&self) -> bool {

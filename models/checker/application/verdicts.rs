@@ -14,12 +14,12 @@ use super::scripts::Setting;
 use super::search::{Evidence, Searches, confirm, queries};
 use super::{ApplicationError, NO_PANIC, Plan};
 use crate::check::conclusions::combined::{Condition, Open};
-use crate::check::{CheckError, Deadline, Finding, Report};
+use crate::check::{CheckError, Deadline, Report};
 use crate::cluster_model::ClusterModel;
 use crate::cluster_model::numbers::counted;
 use crate::ideal_store::Bounds;
 use crate::scenario::is_calm;
-use crate::scenario::{Fault, FaultCounts, Scenario, Versioning};
+use crate::scenario::{Fault, Scenario, Versioning};
 use crate::search::{Exploration, Stopped};
 use crate::trace::Trace;
 use std::collections::{BTreeMap, BTreeSet};
@@ -116,7 +116,7 @@ impl Verdicts<'_> {
             return Ok(Condition { run: Some(shown), ..condition });
         }
         let endings = self.gathered.listing.meeting.remove(&goal).unwrap_or_default();
-        if let Some((open, ending)) = self.doubt(goal, &endings, cleared, &condition.bases) {
+        if let Some((open, ending)) = self.doubt(goal, &endings, cleared) {
             condition.open = Some(open);
             condition.unconfirmed = ending.map(lines_of_ending).unwrap_or_default();
         }
@@ -139,15 +139,13 @@ impl Verdicts<'_> {
     /// Returns why `goal`, such as the violation of a condition, cannot be declared impossible
     /// although no run was found for it. Returns `None` if it can. `endings` has the clients'
     /// requests and answers that would meet the goal. `cleared` is the number of these that the
-    /// checker has ruled out, and `bases` has the findings of those checks. The result has the
-    /// cause, a clause on how far the searches came, and possibly an ending that could not be ruled
-    /// out.
+    /// checker has ruled out. The result has the cause, a clause on how far the searches came, and
+    /// possibly an ending that could not be ruled out.
     fn doubt<'e>(
         &mut self,
         goal: usize,
         endings: &'e BTreeSet<Logs>,
         cleared: usize,
-        bases: &[Finding],
     ) -> Option<(Open, Option<&'e Logs>)> {
         let (listing, reason) = (&self.gathered.listing, self.limit.reason());
         if let Some(long) = endings.iter().find(|logs| !logs.fits_a_scenario()) {
@@ -168,33 +166,10 @@ impl Verdicts<'_> {
                 "no run of a regular store decides it, but {reason} came before the check of the code"
             )
         } else {
-            let late = self.ending_with_late_put(endings, bases)?;
-            let far = "these answers decide it, and a short search could not tell whether a late put causes them; set late-puts to \"on\" or \"off\" in [faults]";
-            return Some((("a gap of the model", far.into()), Some(late)));
+            return None;
         };
         self.is_limited = true;
         Some(((reason, far), None))
-    }
-
-    /// Returns one of `endings` that a *late put* may cause: a put that arrives after its client
-    /// has given up. Returns `None` if the checks in `bases` have already ruled out late puts, or
-    /// if the scenario excludes them. An ending is considered only if it has no more failed
-    /// requests than the scenario has faults.
-    fn ending_with_late_put<'e>(
-        &self,
-        endings: &'e BTreeSet<Logs>,
-        bases: &[Finding],
-    ) -> Option<&'e Logs> {
-        let faults = &self.setting.scenario.faults;
-        let is_open = |base: &Finding| base.line().is_some() && base.is_open_to_late_puts();
-        if faults.excludes_late_puts || !bases.iter().any(is_open) {
-            return None;
-        }
-        let budgets = faults.left(FaultCounts::default()).total();
-        let most = usize::from(budgets) + usize::from(!faults.down.is_none());
-        let late =
-            endings.iter().filter(|logs| logs.failures() <= most && logs.may_need_late_put());
-        late.min_by_key(|logs| logs.failures())
     }
 
     fn witness(

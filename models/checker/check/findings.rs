@@ -36,9 +36,11 @@ pub struct Finding {
     /// The searches that have shown that no run meets the goal. Each entry has the index of the
     /// search within the check, and the number of states that it visited.
     pub(crate) deciding: Vec<(usize, u64)>,
-    /// Set if `trace` was found in a changed copy of the scenario, such as one with skewed clocks.
-    /// The value names the change.
-    pub(crate) variation: Option<Variation>,
+    /// The changes to the scenario, such as skewed clocks, with which `trace` was found. If the
+    /// verdict is inconclusive, these are the changes whose search a limit has stopped.
+    pub(crate) variations: Vec<Variation>,
+    /// The limit that has stopped the search with `variations`.
+    pub(crate) limit: Option<&'static str>,
     /// The changes to the scenario, such as skewed clocks, under which a further search has shown
     /// that still no run meets the goal.
     pub(crate) covered: Vec<Variation>,
@@ -89,7 +91,8 @@ impl Finding {
             covers_heartbeats: false,
             lemma: None,
             deciding: Vec::new(),
-            variation: None,
+            variations: Vec::new(),
+            limit: None,
             covered: Vec::new(),
             larger: None,
             condition: None,

@@ -128,9 +128,9 @@ impl Gap {
     /// leaves out this behaviour.
     pub const fn inputs(self) -> &'static [&'static str] {
         match self {
-            Gap::Heartbeats => &["Suspect"],
+            Gap::Heartbeats => &["Silent"],
             Gap::DiskCheck => &["Verify", "Mark"],
-            Gap::OtherInputs => &["Overload", "Import", "Clock", "Stop"],
+            Gap::OtherInputs => &["Overload", "Import", "Clock", "Stop", "Suspect"],
             Gap::LateMessages | Gap::Confirmation | Gap::Repeats => &[],
         }
     }
@@ -270,13 +270,15 @@ impl Finding {
     /// describes. Returns `None` if no such search has ended.
     pub fn delays_in(&self, gap: Gap) -> Option<u8> {
         let delays = self.heartbeats?;
-        // The searches with missed heartbeats also try the disk check, if the model supports it.
-        // But a check that continues a saved run may have to omit the disk check. So its report
-        // never says that the disk check was searched.
+        // The searches with missed heartbeats also try the disk check and the wait after a lost
+        // disk, if the model supports them. But a check that continues a saved run may have to omit
+        // both. So its report never says that they were searched.
+        let restarting = || self.space.model().checking_disks().filter(|_| !self.space.has_past);
         let is_searched = match gap {
             Gap::Heartbeats => true,
-            Gap::DiskCheck => !self.space.has_past && self.space.model().checking_disks().is_some(),
-            Gap::LateMessages | Gap::Confirmation | Gap::Repeats | Gap::OtherInputs => false,
+            Gap::DiskCheck => restarting().is_some(),
+            Gap::Confirmation => restarting().is_some_and(|model| model.scenario().membership.is_some()),
+            Gap::LateMessages | Gap::Repeats | Gap::OtherInputs => false,
         };
         is_searched.then_some(delays)
     }

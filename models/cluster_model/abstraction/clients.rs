@@ -1,18 +1,40 @@
-//! Adds the failures of requests that the real model has only while a node is down.
+//! Adds the failures of requests that the real model has only while a fault is open.
 //!
 //! **A request may fail without any effect once its node has crashed.** In the real model, a client
 //! gives up on a node between its crash and its restart. Here these two are one step (`steps.rs`),
 //! which is even skipped if it changes nothing. So the request may fail at any time after that step,
 //! or spend the crash itself, just as a lost message does (`losses.rs`).
+//!
+//! **A late put is sent as in the real model** (`rules/late_puts.rs`). This model has each real run
+//! with late puts, for three reasons:
+//!
+//! 1. It offers the action wherever the real model does, for no more faults. The real rule reads
+//!    which faults are open, which this model does not track. So if the scenario has a fault that
+//!    stays open for a while, every put may be late for free. Otherwise the rule reads only the
+//!    `down` nodes, which are the same here, and the faults that are left, which are no fewer here.
+//! 2. The put then waits in the network as a forwarded put does. No reduction merges, hurries or
+//!    sets aside such a message, so it can arrive at each later time.
+//! 3. Its arrival is a request to its node. Like any request, it is tried after each background
+//!    merge (`silent.rs`), and `premises/` tests it.
 
 use super::caches::{Caches, cached};
 use super::steps::Meet;
 use super::{AbstractState, Abstraction};
 use crate::packed::PackedAction;
+use crate::rules::ClusterModel;
 use crate::state::Action;
 use dynamo_protocol::ids::NodeId;
-use dynamo_scenario::Fault;
+use dynamo_scenario::{Fault, FaultCounts};
 use smallvec::SmallVec;
+
+/// Returns `model` with the rule for late puts that the abstraction needs.
+pub(super) fn doubting(model: &ClusterModel) -> ClusterModel {
+    use Fault::{Crash, DiskLoss, FullDisk, OneWayPartition, Partition};
+    let allowed = model.faults().left(FaultCounts::default());
+    let staying_open = [Crash, DiskLoss, FullDisk, OneWayPartition, Partition];
+    let doubts_every_put = staying_open.into_iter().any(|fault| allowed[fault] > 0);
+    ClusterModel { doubts_every_put, ..model.clone() }
+}
 
 impl Abstraction {
     /// Calls `meet` with the states in which a client has given up on a crashed node, in place of

@@ -74,7 +74,7 @@ impl Repeating {
         !bounds_lateness
             && !property.is_some_and(is_hidden)
             && scenario.sought_conditions().is_empty()
-            && !scenario.faults.late_puts
+            && !scenario.faults.has_late_puts()
     }
 
     /// Builds the over-approximation of `packed`, which must not prune messages.

@@ -8,9 +8,9 @@ use crate::state::{Action, Memory, Run, State};
 use dynamo_properties::bounded_history::{Ghost, Phase, Puts};
 use dynamo_properties::notes::Failure;
 use dynamo_protocol::door::Effect;
-use dynamo_protocol::ids::RequestId;
+use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::message::{Answer, PutResult, Refusal};
-use dynamo_scenario::{Op, Property};
+use dynamo_scenario::{ClientOutcome, Ending, Op, Property, contradicts, sought_line};
 use smallvec::SmallVec;
 
 pub(crate) struct Answered {
@@ -142,6 +142,21 @@ impl ClusterModel {
     pub(crate) fn give_up(&self, state: &mut State, client: usize) {
         let ends_session = true;
         self.end_step(&mut state.run, client, Some(Failure::Unanswered), ends_session);
+    }
+
+    /// Abandons the current request of `client`, because `node` has crashed. The client repeats a put
+    /// while it waits, and a restarted node answers that it cannot tell what became of that put. So
+    /// the put may end as `timed-out` too, and it does if the sought outcome needs that.
+    pub(crate) fn give_up_on_crashed(&self, state: &mut State, client: usize, node: NodeId) {
+        let mut unanswered = ClientOutcome::default();
+        let request = (client, state.run.clients[client].done.into());
+        unanswered.endings.insert(request, Ending::Unanswered);
+        let is_told = self.current_put(&state.run, client).is_some()
+            && !self.stays_down(node)
+            && sought_line(self.scenario()).is_some_and(|line| contradicts(&unanswered, line));
+        let failure = if is_told { Failure::TimedOut } else { Failure::Unanswered };
+        let ends_session = true;
+        self.end_step(&mut state.run, client, Some(failure), ends_session);
     }
 
     /// Ends the next step of `client`, a write, without sending it.

@@ -127,7 +127,7 @@ impl Run {
             Op::Get => ("get", false),
             Op::Put => ("put", true),
             Op::PutBlind => ("put", false),
-            Op::Delete => ("delete", true),
+            Op::Delete | Op::DeleteBlind => ("delete", true),
         };
         let earlier =
             (1..=index).rev().filter_map(|it| self.requests.get(&format!("c{client}.{it}")));

@@ -90,6 +90,7 @@ fn everything_written_is_read() {
     cluster.anti_entropy = true;
     let expected = Scenario {
         waits: Vec::new(),
+        writes_after_failed_get: false,
         questions: Default::default(),
         search: Default::default(),
         outcomes: Vec::new(),
@@ -138,6 +139,7 @@ fn what_is_absent_has_its_default() {
     let all = all.map(|&property| (property, None));
     let expected = Scenario {
         waits: Vec::new(),
+        writes_after_failed_get: false,
         questions: Default::default(),
         search: Default::default(),
         outcomes: Vec::new(),

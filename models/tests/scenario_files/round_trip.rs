@@ -149,6 +149,7 @@ fn any_scenario() -> impl Strategy<Value = Scenario> {
                     tier,
                     batches: Batches::ALL[usize::from(f % 2)],
                     cart: Merge::ALL[usize::from(f / 2 % 2)],
+                    writes_after_failed_get: f % 3 == 2,
                     expiry: Expiry { tombstones: f % 3 == 1 && !cluster.reap, hints: f > 2 },
                     f,
                     note,

@@ -237,6 +237,7 @@ impl Node {
         }
         self.base.incarnation = None;
         self.base.suspects.clear();
+        self.base.silent.clear();
         (self.requests, self.refiller, self.reaper, self.change, self.witness) = Default::default();
         self.start(Start::Restored { incarnation: life, latest });
         if self.base.incarnation.is_some() {

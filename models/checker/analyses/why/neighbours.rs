@@ -3,7 +3,7 @@
 
 use crate::cluster_model::placements::has_changes;
 use crate::scenario::together;
-use crate::scenario::{Choice, Fault, Op, Quorum, Scenario, Step};
+use crate::scenario::{Choice, Fault, Quorum, Scenario, Step};
 use dynamo_protocol::policy::Policy;
 use dynamo_protocol::quorum::level::Count;
 use dynamo_protocol::settings::SETTINGS;

@@ -9,6 +9,7 @@
 //! from a `Report`.
 
 use super::known::{Theorem, searched};
+use crate::check::assumptions::smaller_question;
 use crate::check::planning::goal::{Goal, mechanisms};
 use crate::check::{Finding, Outcome, Report, Status, Variation, with_delays};
 use crate::cluster_model::numbers::counted;
@@ -55,8 +56,10 @@ pub struct Conclusion {
     /// nodes or other clients.
     untried: Vec<String>,
     /// Set if `run` was found in a changed copy of the scenario, such as one with skewed clocks.
-    /// The value names the change.
+    /// The value names the first change.
     pub variation: Option<Variation>,
+    /// All changes to the scenario that `run` has.
+    variations: Vec<Variation>,
     /// A sentence that says which placements of the keys on the ring the verdict covers. `None` if
     /// the verdict covers all of them.
     pub placement: Option<String>,
@@ -220,8 +223,10 @@ impl Conclusion {
     /// `None` if there is no explanation, or if the text is empty.
     pub fn cause(&self) -> Option<String> {
         let mut text = self.explanation()?.text();
-        if let (Some(variation), Some(run)) = (self.variation, &self.run) {
-            text = format!("{text} {}", variation.remark(run)).trim_start().into();
+        if let Some(run) = &self.run {
+            for variation in &self.variations {
+                text = format!("{text} {}", variation.remark(run)).trim_start().into();
+            }
         }
         if text.is_empty() { None } else { Some(text) }
     }
@@ -353,6 +358,7 @@ impl Report {
         let words = meaning_of_verdict(goal, status, run.as_ref(), scenario);
         let mut remarks = crate::scenario::remarks(scenario);
         remarks.extend(run.as_ref().and_then(unnoticed_crash));
+        let variations = if run.is_some() { finding.variations.clone() } else { Vec::new() };
         // Start with a conclusion that has no limits. The code below adds those that apply.
         let mut conclusion = Conclusion {
             goal,
@@ -368,7 +374,8 @@ impl Report {
             empty: None,
             is_vacuity_certain: space.has_sought_all_witnesses(),
             untried: Vec::new(),
-            variation: finding.variation,
+            variation: variations.first().copied(),
+            variations,
             placement: None,
             larger: None,
             gaps: Vec::new(),
@@ -378,7 +385,8 @@ impl Report {
             delays: scenario.search.delays,
         };
         if status == Status::Inconclusive {
-            conclusion.limit = Some(self.limit_in(space).unwrap_or("a limit"));
+            conclusion.limit = Some(finding.limit.or(self.limit_in(space)).unwrap_or("a limit"));
+            conclusion.remarks.extend(smaller_question(&finding.variations));
             conclusion.searched = searched(goal, &finding.cleared);
             conclusion.theorem = Theorem::of(scenario, goal, self.followed_steps);
         } else if status.has_no_run() {

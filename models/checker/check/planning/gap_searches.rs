@@ -4,7 +4,8 @@
 //! After a crash or a partition, a real node suspects a peer whose heartbeats do not arrive. The
 //! full model leaves that out, because it would have about eight times the states. So once the
 //! scenario as it is written has shown no violation, these smaller searches add missed heartbeats,
-//! and a restarted node's check of its disk. A violation that they find refutes the property.
+//! a restarted node's check of its disk, and its wait after a lost disk. A violation that they find
+//! refutes the property.
 //!
 //! `heartbeats` plans the searches with a bound on delays, and `samples` those beyond that bound.
 //! The methods of `Task` tell whether a verdict still has to wait for one of them.
@@ -112,17 +113,18 @@ impl Task {
         // The coarse abstraction (it follows one request at a time) may already have covered missed
         // heartbeats. A further search is then needed only to add a restarted node's check of its
         // disk, and only in the first placement of the keys.
-        let needs_disk_check =
-            Gap::DiskCheck.applies(self.model.scenario()) && !self.is_later_placement;
+        let scenario = self.model.scenario();
+        let may_wait = Gap::Confirmation.applies(scenario);
+        let needs_disk_check = (may_wait || Gap::DiskCheck.applies(scenario)) && !self.is_later_placement;
         if self.covers_heartbeats(goal) && !needs_disk_check {
             return false;
         }
         // An example of a mechanism must be a run of the scenario as it is written. Availability is
-        // too slow to test with missed heartbeats.
-        if matches!(goal, Goal::Example(_)) || goal.class() == Class::Availability {
+        // slow to test, and only the wait after a lost disk can change its verdict.
+        if matches!(goal, Goal::Example(_)) || (goal.class() == Class::Availability && !may_wait) {
             return false;
         }
-        Gap::Heartbeats.applies(self.model.scenario())
+        Gap::Heartbeats.applies(scenario)
     }
 
     /// Whether `goal` needs searches with missed heartbeats, and one of the user's limits has

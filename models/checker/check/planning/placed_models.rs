@@ -4,7 +4,7 @@ use crate::cluster_model::model_like;
 use crate::cluster_model::placements::Placements;
 use crate::cluster_model::{ClusterModel, ModelError, Variant};
 use crate::scenario::Down;
-use crate::scenario::{Property, Scenario, Sought, Switch};
+use crate::scenario::{Property, Scenario, Sought, Switch, Versioning};
 use std::collections::BTreeSet;
 
 /// The models of one scenario, with one model for each placement: each way in which the ring can
@@ -60,11 +60,13 @@ impl PlacedModels {
         let mut models = Vec::new();
         for model in self.without_zone_variants() {
             let expected_verdict = None;
-            let scenario = Scenario {
+            let mut scenario = Scenario {
                 expect: vec![(property, expected_verdict)],
                 reaches: Vec::new(),
                 ..model.scenario().clone()
             };
+            // With dotted versions, a lemma needs no search with late puts (`variations.rs`).
+            scenario.faults.doubtful_puts_are_late &= scenario.cluster.versioning != Versioning::Dotted;
             models.push(model_like(model, &scenario)?.up_to_symmetry());
         }
         Ok(PlacedModels { models, missed: self.missed })

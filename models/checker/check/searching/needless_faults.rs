@@ -87,7 +87,7 @@ impl FollowUp<'_> {
 
 /// Returns the faults of the run of `finding`, if it has a run of the scenario as it is written.
 fn faults_of(finding: &Finding) -> Option<FaultCounts> {
-    let run = finding.trace.as_ref().filter(|_| finding.variation.is_none())?;
+    let run = finding.trace.as_ref().filter(|_| finding.variations.is_empty())?;
     Some(run.before(run.steps.len()).spent)
 }
 

@@ -157,6 +157,7 @@ impl ClusterModel {
             epochs: (0..).zip(&state.run.epochs).map(epoch).collect(),
             // Disable operator commands: availability must hold without help from operators.
             ordered: smallvec![u8::MAX; state.run.ordered.len()],
+            late_ticks: state.run.late_ticks,
         };
         let mut configuration = State {
             nodes: (0..).zip(&state.nodes).map(host).collect(),
@@ -194,7 +195,7 @@ impl ClusterModel {
         let mut network: SmallVec<[_; 16]> = arriving.collect();
         network.sort_unstable();
         network.dedup();
-        fingerprint(&(nodes, network, state.run.ghost.called.len(), reaped))
+        fingerprint(&(nodes, network, state.run.ghost.called.len(), state.run.late_ticks, reaped))
     }
 
     fn name_of(&self, configuration: &State) -> u64 {

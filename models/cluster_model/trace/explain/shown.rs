@@ -74,7 +74,7 @@ fn of_fault(fault: &mut FaultFact) -> Vec<&mut NodeId> {
         | F::HintExpires { home: node } => vec![node],
         F::Partition { nodes } | F::OneWayPartition { nodes } => Vec::from_iter(nodes),
         F::Drop { from: node, to: peer } | F::Suspicion { node, peer } => vec![node, peer],
-        F::LostAnswer { .. } | F::TombstonesExpire => Vec::new(),
+        F::LostAnswer { .. } | F::PutInDoubt { .. } | F::TombstonesExpire => Vec::new(),
     }
 }
 

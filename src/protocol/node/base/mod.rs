@@ -9,6 +9,7 @@ pub(crate) mod entries;
 mod flags;
 mod indexes;
 pub(crate) mod levels;
+mod reach;
 mod reaped;
 mod recovery;
 mod rings;
@@ -54,6 +55,8 @@ pub(crate) struct Base<S: ?Sized = dyn Store> {
     /// The peers that seem to be down: they missed a timeout and have sent nothing since (paper
     /// §4.8.3).
     pub(crate) suspects: BTreeSet<NodeId>,
+    /// The suspects that have missed their heartbeats (`reach.rs`).
+    pub(crate) silent: BTreeSet<NodeId>,
     pub(crate) sweep: Option<Sweep>,
     /// The layouts that this node uses. They are computed from `config` and `store`.
     pub(crate) rings: Rings,
@@ -85,8 +88,8 @@ impl<S: Store> Base<S> {
             _ => None,
         };
         let rings = Rings::new(&config, id, known);
-        let effects = Effects::default();
-        Base { config, id, incarnation, suspects, sweep, rings, is_unconfirmed, effects, store }
+        let (silent, effects) = Default::default();
+        Base { config, id, incarnation, suspects, silent, sweep, rings, is_unconfirmed, effects, store }
     }
 }
 
@@ -98,9 +101,11 @@ impl Base {
     pub(super) fn unfinished(&self) -> impl Iterator<Item = Unfinished> {
         // The pattern names every field, so that the author of a new field must decide whether it
         // is unfinished work. `rings` and `is_unconfirmed` are caches; `stale_cache` checks them.
+        // Each peer in `silent` is a suspect too.
         let Base {
             suspects,
             sweep,
+            silent: _,
             rings: _,
             is_unconfirmed: _,
             config: _,

@@ -4,7 +4,6 @@
 //! client's clock, which may be wrong.
 
 use super::Server;
-use super::reach::Shortfall;
 use super::repeats::Asker;
 use crate::admission::large::{Queued, is_large};
 use crate::admission::{Waiting, key_hash};
@@ -89,14 +88,14 @@ impl Server {
         }
         let is_allowed = self.node.is_pending(id)
             || self.admission.begin(id, address, &request.key, is_put, self.began);
-        let shortfall = self.shortfall(&request).filter(|_| !self.node.is_pending(id));
-        if let Some(Shortfall { got, need }) = shortfall
-            && !is_put
-        {
+        // If the members drop all messages of this process (`ignored.rs`), its data never reaches
+        // the cluster. So not even its own copy counts towards a quorum.
+        let is_cut_off = self.is_ignored() && self.takes_requests() && !self.node.is_pending(id);
+        if is_cut_off && !is_put {
             self.endpoint.counters.count("refused-cut-off");
-            return self.reply(id, Answer::QuorumUnavailable { got, need });
+            return self.reply(id, Answer::QuorumUnavailable { got: 0, need: self.node.settings().r });
         }
-        let input = if shortfall.is_some() {
+        let input = if is_cut_off {
             self.endpoint.counters.count("refused-cut-off");
             Input::Overload(request)
         } else if !(has_room && is_allowed)
@@ -113,6 +112,11 @@ impl Server {
             self.admission.end(id);
             self.admission.large.end(id);
         }
+    }
+
+    /// Whether the core takes requests. If not, its own refusal names the cause.
+    fn takes_requests(&self) -> bool {
+        self.node.is_member() && !self.node.is_unconfirmed() && !self.node.is_verifying()
     }
 
     /// Records the size of the object in a `Replicate` message, for admission control.

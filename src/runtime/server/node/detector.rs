@@ -112,13 +112,27 @@ impl Server {
         }
     }
 
-    /// Makes the core suspect the members that do not answer pings or are shutting down. Call this
-    /// after each frame, because the core stops suspecting a member when it gets any message from
-    /// that member.
+    /// Returns whether this node reaches fewer than half of the members, itself included. Its
+    /// copies may then be stale, even if it still reaches the quorum of a get.
+    pub(super) fn is_in_minority(&self) -> bool {
+        let silent = self.detector.unanswering().count();
+        silent > 0 && 2 * silent > self.node.ring().nodes().len()
+    }
+
+    /// Tells the core which members do not answer pings or are shutting down. Call this after each
+    /// frame. The core stops suspecting a member when it gets any message from that member, but it
+    /// may also drop an answer that the detector has counted.
     pub(super) fn renew_suspicions(&mut self) {
-        let absent = self.detector.unanswering().chain(self.closing.stopping(self.now.at));
+        let has_answered = |member: &NodeId| !self.is_silent(*member);
+        for member in Vec::from_iter(self.node.silent().iter().copied().filter(has_answered)) {
+            self.end_suspicion(member);
+        }
+        let is_unreported = |member: &NodeId| !self.node.silent().contains(member);
+        for member in Vec::from_iter(self.detector.unanswering().filter(is_unreported)) {
+            self.step(Input::Silent(member));
+        }
         let is_trusted = |member: &NodeId| self.node.suspects().all(|suspect| suspect != *member);
-        for member in Vec::from_iter(absent.filter(is_trusted)) {
+        for member in Vec::from_iter(self.closing.stopping(self.now.at).filter(is_trusted)) {
             self.step(Input::Suspect(member));
         }
     }
@@ -133,7 +147,6 @@ impl Server {
         let Some(known) = self.node.membership().filter(|_| self.node.is_member()) else { return };
         let others = known.members().filter(|member| member.id != self.me.id);
         let others: BTreeMap<NodeId, String> = others.map(|it| (it.id, it.name.clone())).collect();
-        let suspects: BTreeSet<NodeId> = self.node.suspects().collect();
         self.detector.silent.retain(|node, _| others.contains_key(node));
         let measures = self.detector.distances.begin_round(self.admission.is_calm());
         let ping = self.detector.ping(self.now.at);
@@ -155,7 +168,7 @@ impl Server {
                 0 => {}
                 1 if skips_first => {}
                 1..=MISSED_PINGS => self.send_heartbeat(node, &ping),
-                _ => self.give_up_on(node, &name, suspects.contains(&node)),
+                _ => self.give_up_on(node, &name),
             }
         }
     }
@@ -165,13 +178,13 @@ impl Server {
         self.refresh_alias_of(node);
     }
 
-    fn give_up_on(&mut self, node: NodeId, name: &str, is_suspect: bool) {
+    fn give_up_on(&mut self, node: NodeId, name: &str) {
         self.detector.found.remove(&node);
         if self.detector.reported.insert(node) {
             tracing::warn!("{name} does not answer {}", self.me.name);
         }
-        if !is_suspect {
-            self.step(Input::Suspect(node));
+        if !self.node.silent().contains(&node) {
+            self.step(Input::Silent(node));
         }
         // The puts that were forwarded to the suspect time out early, so that their clients get
         // "maybe applied" without further waiting. Like a ping, each put has one round to be

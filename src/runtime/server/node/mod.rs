@@ -37,7 +37,6 @@ mod missed_layout;
 mod notices;
 mod outlines;
 mod peers;
-mod reach;
 mod repeats;
 mod restate;
 mod rivals;

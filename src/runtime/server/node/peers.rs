@@ -52,7 +52,7 @@ impl Server {
         }
     }
 
-    fn end_suspicion(&mut self, node: NodeId) {
+    pub(super) fn end_suspicion(&mut self, node: NodeId) {
         self.retries.remove(&node);
         self.timers.cancel(Timer::Retry(node));
         self.step(Input::Timer(Timer::Retry(node)));

@@ -26,6 +26,7 @@ pub fn of_input(input: &Input) -> String {
         Input::Verify { .. } => "it asks the others whether its disk is an old backup".into(),
         Input::Import { key, object } => format!("an operator imports {key}={object}"),
         Input::Suspect(_) => "its failure detector suspects another node".into(),
+        Input::Silent(_) => "another node has missed its heartbeats".into(),
         Input::Mark => "it marks its disk, so that older backups of it are recognised".into(),
     }
 }

@@ -10,7 +10,7 @@ use dynamo_models::check::Conclusion;
 use dynamo_models::check::{Check, Finding, Method, Outcome, Report, with_delays};
 use dynamo_models::cluster_model::numbers::counted;
 use dynamo_models::cluster_model::waits_for_a_change;
-use dynamo_models::scenario::{Ending, Fault, Op, OutcomeClaim, Scenario};
+use dynamo_models::scenario::{Ending, Fault, OutcomeClaim, Scenario};
 use dynamo_models::scenario::{MAX_OUTCOMES, NodeNumbers, OPEN, Task, lack_of_nodes, remarks};
 use dynamo_models::trace::TraceFile;
 use serde_json::{Value, json};
