@@ -160,8 +160,7 @@ impl Clients {
     }
 
     /// Returns the number of the client that has sent request `id`, or `NO_CLIENT` if the session
-    /// is unknown. Sessions are numbered from 1; only a scripted run (`runs/scripted.rs`) uses
-    /// session 0.
+    /// is unknown. Sessions are numbered from 1.
     pub(crate) fn client_of(&self, id: RequestId) -> u32 {
         *self.sessions.get(id.client.0.wrapping_sub(1) as usize).unwrap_or(&NO_CLIENT)
     }

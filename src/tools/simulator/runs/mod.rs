@@ -7,7 +7,7 @@
 //! | `sweep.rs` | runs many seeds |
 //! | `shrink.rs` | finds a smaller setup that still fails |
 //! | `mutation.rs` | lets tests corrupt datagrams and logs in ways that checksums do not detect |
-//! | `scripted.rs` | runs a scenario's requests and faults, to compare the run with the model |
+//! | `scripted.rs` | runs a cluster whose caller supplies clients and faults, to compare it with the checker |
 //! | `live.rs` | runs a cluster that the web page shows, and into which its user injects faults |
 //! | `stepped.rs` | replays a trace, without clocks or random numbers |
 

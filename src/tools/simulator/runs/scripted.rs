@@ -1,182 +1,196 @@
-//! A simulated run in which the caller sends the requests. `tests/conformance/` uses it to run the
-//! clients and faults of a model-checking scenario on real nodes.
+//! A simulated cluster whose caller supplies the clients, and begins and ends each fault.
+//! `tests/conformance/` uses it to run a model-checking scenario on the shipped server.
 //!
-//! Nodes, network, faults and history checker are those of every other run. All requests use the
-//! key [`KEY`]. A client keeps its context and its own writes when it starts a new session.
+//! Nodes, network and disks are those of every other run. The caller exchanges raw datagrams with
+//! the nodes, and keeps the history itself.
 
 use crate::base::queue::Time;
-use crate::file::setup::{Event, Faults, Load, Property, Simulation};
-use crate::parts::places::NO_CLIENT;
-use crate::parts::versions::Version;
-use crate::world::{Prepared, World};
+use crate::base::random::uniform;
+use crate::file::changes::Changes;
+use crate::file::setup::{Library, Load, Machines, Network, Simulation};
+use crate::parts::places::Place;
+use crate::parts::sockets::Sockets;
+use crate::world::{Happening, Prepared, World};
 use anyhow::Result;
-use dynamo_properties::history::{Begun, Write};
 use dynamo_protocol::config::Config;
-use dynamo_protocol::ids::{NodeId, RequestId, Value};
-use dynamo_protocol::message::{Answer, Operation, Request};
-use dynamo_protocol::versions::{Context, Versioning};
-use dynamo_transport::codec::Frame;
+use dynamo_protocol::ids::{Key, NodeId};
+use dynamo_protocol::membership::Step;
+use dynamo_protocol::ring::Member;
+use dynamo_protocol::versions::Written;
+use dynamo_server::node::Now;
+use dynamo_transport::codec::Datagram;
+use std::net::SocketAddr;
+use std::time::Duration;
 
-/// The key of all requests. The history checker knows it as key number 0.
-pub const KEY: &str = "k0";
+/// The network's name for the partition of a scripted run.
+const PARTITION: usize = usize::MAX;
+
+/// After a partition has healed, the datagrams that it has held arrive within this time.
+const RELEASE_MS: f64 = 200.0;
 
 pub struct Scripted {
     world: World,
-    clients: Vec<Client>,
-}
-
-#[derive(Default)]
-struct Client {
-    waiting: Option<(RequestId, Asks)>,
-    /// The context of the last successful get, and the writes that the get returned.
-    context: Option<Context>,
-    read: Vec<Write>,
-    /// The client's acknowledged writes.
-    own: Vec<Write>,
-}
-
-enum Asks {
-    Get(Begun),
-    Put(Write),
+    /// Whether the present partition delays the datagrams that cross it, instead of losing them.
+    is_holding: bool,
+    held: Vec<Happening>,
 }
 
 impl Scripted {
-    /// Starts a cluster with `clients` scripted clients. A message takes 1 to 10 ms, and is lost
-    /// only because of the faults in `events`.
-    pub fn new(config: Config, clients: usize, events: Vec<Event>, seed: u64) -> Result<Scripted> {
+    /// Starts `nodes` nodes, and runs them until they are ready for requests. The nodes beyond the
+    /// members of `config` wait to join.
+    pub fn new(
+        config: Config,
+        nodes: u32,
+        (network, machines): (Network, Machines),
+        seed: u64,
+    ) -> Result<Scripted> {
+        let spares = nodes - config.ring().nodes().len() as u32;
         let setup = Simulation {
             title: String::new(),
-            nodes: config.ring().nodes().len() as u32,
+            nodes,
             names: Vec::new(),
             ids: Vec::new(),
             cluster: (*config.settings()).into(),
             sealed: false,
             timers: Default::default(),
-            network: Default::default(),
-            machines: Default::default(),
+            network,
+            machines,
             load: Load { clients: 0, keys: 1, ..Load::default() },
-            faults: Faults { events, ..Faults::default() },
+            faults: Default::default(),
             settle_ms: 0,
             holds: Vec::new(),
             may_fail: Vec::new(),
-            changes: None,
+            changes: Some(Changes { spares, ..Changes::default() }),
             steady: None,
-            library: None,
+            library: Some(Library::default()),
             protocol: Default::default(),
             folder: Default::default(),
         };
-        let world = World::new(&Prepared::new(&setup)?.with_config(config), seed);
-        Ok(Scripted { world, clients: (0..clients).map(|_| Client::default()).collect() })
+        let mut world = World::new(&Prepared::new(&setup)?.with_config(config), seed);
+        // A world that has ended draws no new clock skew when a node restarts.
+        world.has_ended = true;
+        while !world.are_in_touch() && world.step(Time(u64::MAX)) {}
+        Ok(Scripted { world, is_holding: false, held: Vec::new() })
     }
 
-    pub fn now_ms(&self) -> f64 {
-        self.world.now.ms()
+    /// The simulated time, and the reading of a correct clock.
+    pub fn now(&self) -> Now {
+        self.world.clock(0)
     }
 
-    pub fn is_up(&self, node: NodeId) -> bool {
-        self.world.hosts[node.0 as usize].is_up()
-    }
-
-    /// Whether `node` is up and suspects `peer`.
-    pub fn suspects(&self, node: NodeId, peer: NodeId) -> bool {
-        self.is_up(node) && self.world.hosts[node.0 as usize].node().suspects().any(|it| it == peer)
-    }
-
-    pub fn get(&mut self, client: usize, node: NodeId, id: RequestId) {
-        self.clients[client].waiting = Some((id, Asks::Get(self.world.judge.history.begin(0))));
-        self.send(node, id, Operation::Get);
-    }
-
-    /// Sends a put, or a delete if `value` is `None`. Unless it is blind, the put replaces the
-    /// writes that the client's last successful get returned.
-    pub fn put(
-        &mut self,
-        client: usize,
-        node: NodeId,
-        id: RequestId,
-        value: Option<Value>,
-        is_blind: bool,
-    ) {
-        let Client { context, read, .. } = &self.clients[client];
-        let (context, mut replaced) =
-            if is_blind { (None, Vec::new()) } else { (context.clone(), read.clone()) };
-        if self.world.files.config.versioning() == Versioning::LastWriterWins {
-            // Under last-writer-wins, the put replaces all acknowledged writes. The history checker
-            // adds these itself, but it omits a write that it has reported as lost. A copy of that
-            // write may still have been in flight, so add all acknowledged writes here.
-            replaced.extend(self.clients.iter().flat_map(|client| &client.own));
-        }
-        let write = self.world.judge.call(Version::new(id, value.as_ref()), 0, &replaced);
-        self.clients[client].waiting = Some((id, Asks::Put(write)));
-        self.send(node, id, Operation::Put { context, value });
-    }
-
-    fn send(&mut self, node: NodeId, id: RequestId, operation: Operation) {
-        // Register all sessions up to this one with the simulator. It tells a restarting node the
-        // latest session id, so that the node knows which sessions it may have forgotten.
-        while self.world.clients.latest_session() < id.client {
-            self.world.clients.open_session(NO_CLIENT);
-        }
-        let request = Request { id, key: KEY.into(), operation, quorum: None };
-        self.world.send_to_node(NO_CLIENT, node.0 as u32, &Frame::Request(request));
-    }
-
-    /// Abandons the client's request. A later answer to that request is ignored.
-    pub fn give_up(&mut self, client: usize) {
-        self.clients[client].waiting = None;
-    }
-
-    /// Runs the simulation until some client gets its answer. Returns that client's index and the
-    /// answer, or `None` if the simulated time reaches `end_ms` first.
-    pub fn next_answer(&mut self, end_ms: f64) -> Option<(usize, Answer)> {
-        let end = Time::from_ms(end_ms).max(self.world.now);
-        loop {
-            if let Some(answered) = self.take_answer() {
-                return Some(answered);
-            }
-            if !self.world.step(end) {
-                self.world.now = end;
-                return None;
-            }
-        }
-    }
-
-    fn take_answer(&mut self) -> Option<(usize, Answer)> {
-        while let Some((id, answer)) = self.world.clients.by_hand.pop() {
-            let waits = |client: &Client| client.waiting.as_ref().is_some_and(|it| it.0 == id);
-            if let Some(client) = self.clients.iter().position(waits) {
-                self.check(client, &answer);
-                return Some((client, answer));
-            }
-        }
-        None
-    }
-
-    /// Passes an answer to the history checker, and updates the client's memory.
-    fn check(&mut self, client: usize, answer: &Answer) {
-        let (client, world) = (&mut self.clients[client], &mut self.world);
-        let (begun, returned, context) = match (client.waiting.take(), answer) {
-            (Some((_, Asks::Put(write))), Answer::Stored { .. }) => {
-                client.own.push(write);
-                world.judge.acknowledge(0, write, world.now);
-                return world.merge_all(0);
-            }
-            (Some((_, Asks::Get(begun))), Answer::Found { siblings, context, .. }) => {
-                (begun, world.judge.read(0, siblings.iter().map(Version::of), world.now), context)
-            }
-            (Some((_, Asks::Get(begun))), Answer::NotFound { deletes, context, .. }) => {
-                let tombstones = deletes.iter().copied().map(Version::tombstone);
-                (begun, world.judge.read(0, tombstones, world.now), context)
-            }
-            _ => return,
+    /// Handles the next event. If no event is due by `end`, advances the time to `end` and returns
+    /// false.
+    pub fn step(&mut self, end: Duration) -> bool {
+        let end = Time::after_start(end).max(self.world.now);
+        let Some((now, happening)) = self.world.queue.pop_until(end) else {
+            self.world.now = end;
+            return false;
         };
-        world.judge.answered((0, &begun), &returned, &client.read, &client.own, world.now);
-        (client.context, client.read) = (Some(context.clone()), returned);
+        self.world.now = now;
+        if self.is_holding && self.crosses_partition(&happening) {
+            self.held.push(happening);
+        } else {
+            self.world.happen(happening);
+        }
+        true
     }
 
-    /// The properties that the run has violated so far.
-    pub fn violated(&self) -> Vec<Property> {
-        self.world.judge.wrongs.keys().copied().collect()
+    fn crosses_partition(&self, happening: &Happening) -> bool {
+        let Happening::Datagram { from, datagram, .. } = happening else { return false };
+        match (Place::of(*from), Place::of(datagram.to)) {
+            (Place::Node(from), Place::Node(to)) => self.world.network.is_cut(&[from], &[to]),
+            _ => false,
+        }
+    }
+
+    pub fn address(&self, node: u32) -> SocketAddr {
+        self.world.address_of(node)
+    }
+
+    fn sockets(&mut self) -> &mut Sockets {
+        self.world.sockets.as_mut().expect("a scripted run has [library]")
+    }
+
+    /// Opens a client's socket, which reaches every running node.
+    pub fn open_socket(&mut self) -> SocketAddr {
+        Place::Client(self.sockets().open()).address()
+    }
+
+    pub fn send(&mut self, socket: SocketAddr, datagram: Datagram) {
+        self.world.carry(Place::of(socket), datagram);
+    }
+
+    /// Takes the datagrams that have arrived at `socket`, each with its sender.
+    pub fn receive(&mut self, socket: SocketAddr) -> Vec<(SocketAddr, Vec<u8>)> {
+        let (Place::Client(number) | Place::Node(number)) = Place::of(socket);
+        self.sockets().inbox(number).drain(..).collect()
+    }
+
+    pub fn is_up(&self, node: u32) -> bool {
+        self.world.hosts[node as usize].is_up()
+    }
+
+    /// Crashes a running node. With `erases`, its disk is lost too.
+    pub fn crash(&mut self, node: u32, erases: bool) {
+        self.world.crash(node, erases);
+    }
+
+    /// Restarts a node that has crashed.
+    pub fn restart(&mut self, node: u32) {
+        if self.world.hosts[node as usize].recovers() {
+            self.world.restart(node);
+        }
+    }
+
+    /// Separates the nodes that `far` marks from the others. With `holds`, the datagrams between
+    /// the two sides arrive after [`Scripted::heal`]. Otherwise they are lost.
+    pub fn partition(&mut self, far: Vec<bool>, holds: bool) {
+        self.world.network.cut(PARTITION, far, true, true);
+        self.is_holding = holds;
+    }
+
+    pub fn heal(&mut self) {
+        self.world.network.heal(PARTITION);
+        for happening in std::mem::take(&mut self.held) {
+            let delay_ms = RELEASE_MS * uniform(&mut self.world.random.network);
+            self.world.queue.push(self.world.now.after_ms(delay_ms), happening);
+        }
+    }
+
+    /// Sets how far the clock of `node` is ahead of the true time.
+    pub fn set_skew(&mut self, node: u32, skew: Duration) {
+        self.world.hosts[node as usize].skew = skew.as_micros() as i64;
+    }
+
+    /// Describes `node` as a layout lists it.
+    pub fn member(&self, node: u32) -> Member {
+        self.world.joiner(node)
+    }
+
+    /// Commits a layout change at `contact`. Returns false if that node does not accept it now.
+    pub fn change_layout(&mut self, contact: u32, steps: &[Step]) -> bool {
+        let host = &self.world.hosts[contact as usize];
+        let answers = host.is_up() && !host.is_busy && !host.node().is_verifying();
+        answers && self.world.commit(contact, steps).is_ok()
+    }
+
+    /// Whether a layout change has ended at some node.
+    pub fn has_changed_layout(&self) -> bool {
+        self.count("changes-ended") > 0
+    }
+
+    /// Returns the versions of `key` in all copies and hints, also on the nodes that are down.
+    pub fn versions(&self, key: &Key) -> Vec<Written> {
+        let homes = (0..self.world.hosts.len() as u64).map(NodeId);
+        let mut versions = Vec::new();
+        for host in &self.world.hosts {
+            let store = host.node().store();
+            let hints = homes.clone().filter_map(|home| store.hint(home, key));
+            for object in store.object(key).into_iter().chain(hints) {
+                versions.extend(object.siblings().cloned());
+            }
+        }
+        versions
     }
 
     /// Returns a counter of the simulator or of the nodes, such as `suspects`.

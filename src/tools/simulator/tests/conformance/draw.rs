@@ -1,175 +1,209 @@
-//! Draws tiny scenarios, and the times of the requests and faults of a run.
+//! Draws the text of a small scenario, and completes it with the questions about one run.
 
+use crate::run::Run;
 use dynamo_fixtures::sample::draft::Draft;
-use dynamo_latency::stream;
-use dynamo_models::scenario::{Fault, Scenario};
-use dynamo_protocol::ids::NodeId;
-use dynamo_simulator::Event;
-use dynamo_simulator::scripted::KEY;
-use rand_xoshiro::Xoshiro256PlusPlus;
-use rand_xoshiro::rand_core::Rng as _;
+use dynamo_models::scenario::Scenario;
 
-/// The properties that the simulator checks during a run.
-const PROPERTIES: &str = "no-lost-write unique-dots no-false-concurrency no-resurrection \
-    read-your-writes monotonic-reads regular";
+/// The requests of a scenario. A `|` separates two clients. Most scripts end in gets, because only
+/// a get shows what the writes have done.
+const SCRIPTS: &str = "put get,get put,get put,put put|get put,get,get put,put,get put,put,get \
+    put|put,get put|get,get put,get|get put,get|put put,get,put,get put,get,get,get \
+    put,delete,get put,get,delete,get put|delete|get put,get,delete|get get,put|get,put \
+    put,get,put-blind,get put,get|put,get put|get,put,get put,get,put,get,put";
 
-/// The requests of a scenario. A `|` separates two clients.
-const SCRIPTS: &str = "put,get put|get put,get,get put,put,get put|get,get put,get|get \
-    put,get|put put,get,put,get put,get,delete,get put,get,put-blind,get put,get|put,get \
-    put|get,put,get";
+/// The levels and kinds of quorum of single requests. A `_` stands for `r` or `w`.
+const LEVELS: [&str; 8] =
+    ["_=1", "_=all", "_=all", "_=quorum", "p_=1", "_=quorum p_=quorum", "strict", "sloppy"];
 
-/// The size of the ring. With the default size, nodes spend most of a run on their start.
-const PARTITIONS: u32 = 8;
+/// The faults of a scenario. A `+` joins two of them.
+const FAULTS: &str = "none none none crashes crashes crashes partitions partitions partitions \
+    partitions partitions disk-losses disk-losses disk-losses down down late-puts crashes+crashes \
+    crashes+partitions crashes+disk-losses disk-losses+partitions down+crashes down+partitions \
+    down+disk-losses";
 
-/// The model starts with a founded cluster, so the first event waits for the nodes' first messages.
-const FOUNDED_MS: f64 = 50.0;
+/// One seed of this many takes the next scenario of [`SHARP`].
+const SHARP_EVERY: u64 = 5;
 
-pub(crate) struct Random(Xoshiro256PlusPlus);
+const LAST_WRITER: &str = "last-writer-wins";
 
-impl Random {
-    pub(crate) fn new(seed: u64) -> Random {
-        // The simulator uses the streams below 5, and those from 16 on.
-        Random(stream(seed, 8))
+/// Scenarios whose rare runs need several behaviours at once, and which a free draw seldom gives.
+/// Each has its nodes, N, R and W, its versioning, a line of `[faults]`, and its requests.
+const SHARP: [Sharp; 14] = [
+    // Clocks disagree, and the key has other owners than the first nodes.
+    ([3, 2, 2, 1], LAST_WRITER, "", "put k@0,put k@2,get k@0"),
+    ([4, 3, 2, 2], LAST_WRITER, "", "put k@0,put k@3,get k@0"),
+    // A forwarded put is late, which needs another owner.
+    ([2, 1, 1, 1], "dotted", "partitions = 1", "put k@0,get k@0,get k@0"),
+    // A copy arrives after its put has timed out.
+    ([2, 2, 1, 2], "dotted", "partitions = 1", "put k@0,get k@1,get k@1"),
+    // One partition makes a put late, and affects a second request.
+    ([2, 2, 1, 2], "dotted", "partitions = 1", "put k@0,get k@0 r=all,get k@0,get k@0"),
+    ([3, 3, 2, 3], LAST_WRITER, "partitions = 1", "put k@2,get k@2,put k@0,get k@1"),
+    // A late put meets clocks that disagree, and other owners.
+    ([3, 2, 2, 1], LAST_WRITER, "late-puts = 'on'", "put k@0,put k@2,get k@0,get k@0"),
+    // A node with a new disk refuses requests, and then only the puts of old sessions.
+    ([2, 2, 1, 1], "dotted", "disk-losses = 1", "put k@0,get k@0,put k@0"),
+    ([2, 2, 1, 2], "vector-clock", "disk-losses = 1", "put k@0,get k@0,put k@0,get k@1,put k@0"),
+    // A node crashes before, in or after a request.
+    ([2, 2, 1, 1], "dotted", "crashes = 1", "put k@0,get k@0,get k@0"),
+    ([3, 3, 2, 2], "dotted", "crashes = 1", "put k@0,get k@1,delete k@0,get k@2"),
+    // A node has too few peers.
+    ([3, 3, 2, 2], "dotted", "down = 2", "put k@0,get k@0"),
+    // A delete reads first.
+    ([2, 2, 2, 2], "dotted", "", "put k@0,delete k@1,get k@1"),
+    // Two puts overlap, although one replica is enough for each.
+    ([2, 2, 1, 1], LAST_WRITER, "", "put k@0,get k@0|put k@0"),
+];
+
+type Sharp = ([u8; 4], &'static str, &'static str, &'static str);
+
+/// A scenario file without questions.
+pub(crate) struct Drawn {
+    /// All lines but those of the clients and the operator.
+    head: String,
+    clients: Vec<Vec<String>>,
+    /// The operator's command, such as `join 2@0`.
+    command: Option<String>,
+    /// Whether the scenario is one of [`SHARP`].
+    pub(crate) is_sharp: bool,
+}
+
+impl Drawn {
+    pub(crate) fn new(seed: u64) -> Drawn {
+        let draft = &mut Draft::new(seed);
+        let is_sharp = seed.is_multiple_of(SHARP_EVERY);
+        let mut command = None;
+        if is_sharp {
+            sharp(draft, SHARP[(seed / SHARP_EVERY % SHARP.len() as u64) as usize]);
+        } else {
+            let nodes;
+            (nodes, command) = if draft.chance(0.1) { changing(draft) } else { fixed(draft) };
+            settings(draft);
+            faults(draft, nodes, command.is_some());
+            // A suffix pins the key. A layout change has many placements, and a check of all of
+            // them takes long.
+            let is_pinned = draft.chance(if command.is_some() { 0.8 } else { 0.1 });
+            let key = if is_pinned { format!("k~{}", 1 + draft.below(99)) } else { "k".into() };
+            requests(draft, nodes, &key);
+        }
+        // With the default number of partitions, nodes spend most of a run on their start.
+        draft.cluster.push("partitions=8".into());
+        // The title names the seed. Without it, equal scenarios of two seeds have equal texts.
+        draft.lines[0] = "format = 1".into();
+        let clients = std::mem::take(&mut draft.clients);
+        Drawn { head: draft.text(), clients, command, is_sharp }
     }
 
-    pub(crate) fn below(&mut self, count: usize) -> usize {
-        (self.0.next_u64() % count as u64) as usize
+    pub(crate) fn scenario(&self) -> Scenario {
+        parse(&self.file(&Run::default()))
     }
 
-    pub(crate) fn one_of<T: Copy>(&mut self, choices: &[T]) -> T {
-        choices[self.below(choices.len())]
-    }
-
-    /// Draws a pause. The ranges end within a request, before its timeout, and around or after the
-    /// 1.5 seconds that the failure detector needs.
-    pub(crate) fn pause_ms(&mut self) -> f64 {
-        let ranges = [(0.1, 5.0), (0.1, 20.0), (20.0, 1_000.0), (1e3, 2e3), (1.5e3, 4e3)];
-        let (low, high) = self.one_of(&ranges);
-        low + (high - low) * self.below(1 << 20) as f64 / f64::from(1 << 20)
+    /// Returns the file that expects the answers and the violations of `run`. Its `after` clauses
+    /// demand the real-time order of that run.
+    pub(crate) fn file(&self, run: &Run) -> String {
+        let mut lines = vec![self.head.clone()];
+        let ordered = |text: &String, earlier: Option<&Vec<String>>| match earlier {
+            Some(names) if !names.is_empty() => format!("{text} after {}", names.join(" ")),
+            _ => text.clone(),
+        };
+        if let Some(command) = &self.command {
+            let command = ordered(command, run.before_command.as_ref());
+            lines.push(format!("membership.operators = [[{command:?}]]"));
+        }
+        if !run.endings.is_empty() {
+            lines.push(format!("outcomes.{:?} = 'possible'", run.line()));
+        }
+        lines.extend(run.violated.iter().map(|property| format!("expect.{property} = 'refuted'")));
+        for (client, steps) in self.clients.iter().enumerate() {
+            let step = |(index, text)| ordered(text, run.before.get(&(client, index)));
+            let steps = Vec::from_iter(steps.iter().enumerate().map(step));
+            lines.push(format!("[[client]]\nsteps = {steps:?}"));
+        }
+        lines.join("\n") + "\n"
     }
 }
 
-pub(crate) fn scenario(seed: u64) -> Scenario {
-    let draft = &mut Draft::new(seed);
-    let (nodes, n) =
-        draft.one_of(&[(2, 1), (2, 2), (2, 2), (3, 2), (3, 2), (3, 3), (3, 3), (4, 3)]);
-    // A small R makes stale reads likely, and the test needs enough runs that violate a property.
-    let (r, w) = (1 + draft.below(n).saturating_sub(seed as u8 % 2), 1 + draft.below(n));
-    draft.cluster.push(format!("nodes={nodes}, n={n}, r={r}, w={w}, partitions={PARTITIONS}"));
-    draft.setting("quorum", "strict sloppy");
-    draft.setting("read-repair", "off async blocking");
-    draft.setting("versioning", "dotted dotted dotted last-writer-wins");
-    draft.setting("anti-entropy", "off off off off off on");
-    let scripts = draft.word(SCRIPTS);
-    draft.add_clients(scripts, |draft, verb| match draft.below(6) {
-        0 => format!("{verb} {KEY}"),
-        _ => format!("{verb} {KEY}@{}", draft.below(nodes)),
+pub(crate) fn parse(file: &str) -> Scenario {
+    Scenario::parse(file, "drawn").unwrap_or_else(|error| panic!("{error}\n{file}"))
+}
+
+fn sharp(draft: &mut Draft, ([nodes, n, r, w], versioning, fault, scripts): Sharp) {
+    draft.cluster.push(format!("nodes={nodes}, n={n}, r={r}, w={w}, versioning='{versioning}'"));
+    draft.cluster.push("quorum='strict', anti-entropy='off'".into());
+    draft.setting("read-repair", "off async");
+    if !fault.is_empty() {
+        draft.lines.push(format!("faults.{fault}"));
+    }
+    draft.add_clients(scripts, |_, step| step.into());
+}
+
+/// Draws a cluster whose layout never changes. Returns its number of nodes.
+fn fixed(draft: &mut Draft) -> (u8, Option<String>) {
+    let sizes = [(2, 1), (2, 2), (2, 2), (2, 2), (3, 2), (3, 2), (3, 3), (3, 3), (4, 3), (4, 3)];
+    let (nodes, n) = draft.one_of(&sizes);
+    if n == 3 && draft.chance(0.5) {
+        draft.cluster.push(format!("nodes={nodes}, n=3, r=2, w=2"));
+    } else {
+        draft.quorums(nodes, n, true);
+    }
+    (nodes, None)
+}
+
+/// Draws a cluster of three nodes, and a command that changes its layout.
+fn changing(draft: &mut Draft) -> (u8, Option<String>) {
+    let changes = [(2, "join 2"), (3, "leave 2"), (2, "replace 1 2"), (3, "replication 3 2 2")];
+    let (founders, change) = draft.one_of(&changes);
+    draft.quorums(3, 2, true);
+    draft.lines.push(format!("membership.founders = {founders}"));
+    (3, Some(format!("{change}@{}", draft.below(2))))
+}
+
+fn settings(draft: &mut Draft) {
+    draft.setting("quorum", "strict strict sloppy");
+    draft.setting("read-repair", "off async async blocking");
+    draft.setting("anti-entropy", "off off off on");
+    draft.setting("durability", "durable durable durable durable durable durable buffered");
+    let versioning =
+        draft.word("dotted dotted dotted last-writer-wins last-writer-wins vector-clock");
+    draft.cluster.push(format!("versioning='{versioning}'"));
+    if versioning == LAST_WRITER && draft.chance(0.2) {
+        let switch = draft.word("on off");
+        draft.lines.push(format!("faults.skewed-clocks = '{switch}'"));
+    }
+}
+
+fn faults(draft: &mut Draft, nodes: u8, has_change: bool) {
+    let in_change = "none none none crashes partitions disk-losses";
+    for fault in draft.word(if has_change { in_change } else { FAULTS }).split('+') {
+        match fault {
+            "none" => {}
+            "late-puts" => draft.lines.push("faults.late-puts = 'on'".into()),
+            "down" => {
+                let (first, count) = (draft.below(nodes), 1 + draft.below(2.min(nodes - 1)));
+                let listed = Vec::from_iter((first..first + count).map(|node| node % nodes));
+                let down =
+                    if draft.chance(0.3) { count.to_string() } else { format!("{listed:?}") };
+                draft.lines.push(format!("faults.down = {down}"));
+            }
+            budget => draft.allow(budget),
+        }
+    }
+}
+
+fn requests(draft: &mut Draft, nodes: u8, key: &str) {
+    let (scripts, favourite) = (draft.word(SCRIPTS), draft.below(nodes));
+    let free_share = draft.one_of(&[0.0, 0.0, 0.0, 0.3, 1.0]);
+    let favourite_share = draft.one_of(&[0.0, 0.5, 1.0]);
+    let level_share = draft.one_of(&[0.0, 0.0, 0.4]);
+    draft.add_clients(scripts, |draft, verb| {
+        let mut step = format!("{verb} {key}");
+        if !draft.chance(free_share) {
+            let node = if draft.chance(favourite_share) { favourite } else { draft.below(nodes) };
+            step += &format!("@{node}");
+        }
+        if draft.chance(level_share) {
+            step += &format!(" {}", draft.level(verb, &LEVELS));
+        }
+        step
     });
-    for _ in 0..draft.one_of(&[1, 1, 1, 2]) {
-        let fault = draft.word("crashes partitions disk-losses");
-        draft.allow(fault);
-    }
-    // If all disks are lost, the nodes wait for an operator, and these runs have none.
-    draft.faults.entry("disk-losses").and_modify(|count| *count = (nodes - 1).min(*count));
-    let has_dots = draft.text().contains("dotted");
-    let properties =
-        PROPERTIES.split_whitespace().filter(|name| has_dots || *name != "unique-dots");
-    draft.lines.extend(properties.map(|name| format!("expect.{name} = 'holds'")));
-    Scenario::parse(&draft.text(), "drawn").unwrap_or_else(|error| panic!("{error}"))
-}
-
-/// An event that comes from outside the nodes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Outer {
-    /// A client sends its next request to a node.
-    Call(usize, NodeId),
-    Crash(NodeId),
-    LoseDisk(NodeId),
-    Recover(NodeId),
-    /// The nodes in this bit set are cut off. The set never contains n0.
-    Partition(u8),
-    Heal,
-}
-
-/// The times of a run, in milliseconds.
-pub(crate) struct Agenda {
-    /// For each client, the earliest time of each request.
-    pub(crate) calls: Vec<Vec<f64>>,
-    /// The beginning and the end of each fault, in the order of their times.
-    pub(crate) changes: Vec<(f64, Outer)>,
-    /// The same faults, as the simulator takes them.
-    pub(crate) events: Vec<Event>,
-}
-
-#[derive(Clone, Copy)]
-enum Next {
-    Call(usize),
-    Begin(usize),
-    End(usize),
-}
-
-impl Agenda {
-    /// Puts the scenario's requests and faults into a random order, with random pauses. As in the
-    /// model, two partitions never overlap.
-    pub(crate) fn draw(scenario: &Scenario, random: &mut Random) -> Agenda {
-        let kinds = [Fault::Crash, Fault::Partition, Fault::DiskLoss].into_iter();
-        let mut left: Vec<Fault> =
-            kinds.flat_map(|fault| vec![fault; scenario.faults[fault].into()]).collect();
-        let mut calls = vec![Vec::new(); scenario.clients.len()];
-        let (mut changes, mut events) = (Vec::new(), Vec::new());
-        // The faults that have begun and not ended, each with the change that ends it.
-        let mut open: Vec<(Event, Outer)> = Vec::new();
-        let mut now = FOUNDED_MS;
-        loop {
-            let is_open = |end| open.iter().any(|(_, other)| *other == end);
-            let may_call = |client: &usize| calls[*client].len() < scenario.clients[*client].len();
-            let may_begin = |at: &usize| left[*at] != Fault::Partition || !is_open(Outer::Heal);
-            // Requests count twice, so that a fault often lasts for several of them.
-            let clients = (0..calls.len()).filter(may_call).flat_map(|it| [Next::Call(it); 2]);
-            let begins = (0..left.len()).filter(may_begin).flat_map(|it| [Next::Begin(it); 2]);
-            let next = Vec::from_iter(clients.chain(begins).chain((0..open.len()).map(Next::End)));
-            if next.is_empty() {
-                return Agenda { calls, changes, events };
-            }
-            now += random.pause_ms();
-            match random.one_of(&next) {
-                Next::Call(client) => calls[client].push(now),
-                Next::Begin(at) => {
-                    let nodes = (0..scenario.cluster.nodes.into()).map(NodeId);
-                    let up = Vec::from_iter(nodes.filter(|it| !is_open(Outer::Recover(*it))));
-                    let (event, begin, end) = fault(left.remove(at), scenario, &up, random);
-                    changes.push((now, begin));
-                    open.push((Event { at_ms: now, ..event }, end));
-                }
-                Next::End(at) => {
-                    let (event, end) = open.remove(at);
-                    changes.push((now, end));
-                    events.push(Event { for_ms: now - event.at_ms, ..event });
-                }
-            }
-        }
-    }
-}
-
-/// Draws the nodes that a fault affects. Returns the fault, its beginning and its end.
-fn fault(
-    kind: Fault,
-    scenario: &Scenario,
-    up: &[NodeId],
-    random: &mut Random,
-) -> (Event, Outer, Outer) {
-    let (node, nodes) = (random.one_of(up), u32::from(scenario.cluster.nodes));
-    let (number, none) = (Some((node.0 as u32).into()), Event::default());
-    match kind {
-        Fault::Crash => (Event { crash: number, ..none }, Outer::Crash(node), Outer::Recover(node)),
-        Fault::DiskLoss => {
-            (Event { erase: number, ..none }, Outer::LoseDisk(node), Outer::Recover(node))
-        }
-        _ => {
-            let far = 2 * (1 + random.below((1 << (nodes - 1)) - 1)) as u8;
-            let split =
-                Some((0..nodes).filter(|node| far >> node & 1 == 1).map(Into::into).collect());
-            (Event { split, ..none }, Outer::Partition(far), Outer::Heal)
-        }
-    }
 }

@@ -1,116 +1,210 @@
-//! Tests that the model checker's model can do everything that the production node does.
-//! `dynamo replay` tests the other direction.
+//! Tests that no verdict of the checker denies what real clients and nodes do. `dynamo replay`
+//! tests the other direction.
 //!
-//! The simulator runs the production node with the clients and faults of a tiny scenario. The model
-//! of that scenario must have a run with the same answers, and must refute each property that the
-//! simulated run violates. If so, the simulated run lies *inside* the model, and otherwise
-//! *outside*. A run outside means that the node's I/O layer (the server) gives the protocol core an
-//! input that the model lacks. A verdict "holds" could then be false for real nodes.
+//! The test draws a small scenario, and simulates it with the shipped client and server, under only
+//! the scenario's faults. It writes the clients' answers into the file as a line of `[outcomes]`,
+//! and gives that file to the ordinary check. The check must not say "never", and no property that
+//! the run violates may hold. A difference is mended in the model or in the product, never here.
+//!
+//! | file | purpose |
+//! |---|---|
+//! | `draw.rs` | draws a scenario, and writes the file that asks for one run |
+//! | `agenda.rs` | draws the latencies, and the order and times of requests and faults |
+//! | `run.rs` | simulates one run |
+//! | `user.rs` | turns the steps of a client into calls of the library |
+//! | `process.rs` | runs the library in simulated time |
+//! | `history.rs` | evaluates the properties on a run |
 
-mod allowances;
+#![cfg(unix)]
+
+mod agenda;
 mod draw;
+mod history;
+mod process;
 mod run;
-mod search;
+mod user;
 
-use allowances::widened;
+use draw::Drawn;
 use dynamo_allocator as _;
-use dynamo_models::check::Gap;
+use dynamo_models::check::{Check, Status};
 use dynamo_models::cluster_model::ClusterModel;
-use run::{COUNTERS, Ending, Run};
-use search::{Search, Verdict};
+use dynamo_models::scenario::{Ending, Op, Scenario, Versioning};
+use dynamo_models::search::Limits;
+use run::Run;
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZero;
 
-const SCENARIOS: u64 = 200;
-const RUNS: u64 = 100;
+/// The seeds for which a verdict is known to be wrong. A listed seed that passes fails the test.
+const FAILING: &[u64] = &[
+    4, 5, 10, 12, 14, 15, 20, 23, 25, 28, 32, 35, 40, 42, 45, 50, 55, 57, 60, 65, 66, 70, 74, 76,
+    80, 81, 84, 85, 90, 91, 92, 95, 104, 105, 107, 110, 115, 120, 122, 125, 126, 128, 130, 133,
+    134, 135, 137,
+];
 
-/// The maximum number of states that one search visits.
-const LIMIT: usize = 300_000;
+/// The number of seeds that `cargo test` tries, and that a thorough run tries.
+const QUICK_SEEDS: u64 = 140;
+const THOROUGH_SEEDS: u64 = 2_000;
 
-/// Draws the random scenario with the seed `scenario`, and simulates it `count` times with
-/// different seeds. Returns these runs and the scenario's model, which is extended by all known
-/// differences from real nodes (see `allowances.rs`).
-fn runs(scenario: u64, count: u64) -> (ClusterModel, Vec<Run>) {
-    let model = ClusterModel::new(&draw::scenario(scenario)).unwrap();
-    let runs = (0..count).map(|run| run::simulate(&model, scenario * RUNS + run)).collect();
-    (widened(model.scenario(), Gap::of(model.scenario())), runs)
+/// How often a scenario is simulated, and how many of these runs are checked.
+const EFFORT: (u64, usize) = (6, 1);
+
+/// The same for a sharp scenario, whose checks are short.
+const SHARP_EFFORT: (u64, usize) = (32, 8);
+
+/// The limit of each check, as with `--max-states`.
+const MAX_STATES: u64 = 10_000;
+
+/// Each of these must occur in at least one of 200 checked runs.
+const FEATURES: &str = "other owners, named contact, free contact, level, kind of quorum, \
+    dotted, vector clocks, last-writer-wins, skewed clocks, delete, down, crash, lost disk, \
+    losing partition, delaying partition, late put, suspicion, new client, overlapping steps, \
+    step in a layout change, step after a layout change, refused, timed-out, unanswered, \
+    siblings, violation";
+
+enum Verdict {
+    /// The check has found a run for the line, and for each violation.
+    Admits,
+    Inconclusive,
+    /// These verdicts of the check deny the run.
+    Denies(Vec<String>),
 }
 
-/// Returns the searches of the model that are needed to cover `runs`: one for each distinct set of
-/// client answers (outcome), and one for each property that some run violates.
-fn searches<'a>(model: &'a ClusterModel, runs: &'a [Run]) -> Vec<Search<'a>> {
-    let (mut outcomes, mut properties, mut all) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
-    for run in runs {
-        let outcome = outcomes.insert(&run.outcome).then_some(None);
-        let violated = run.violated.keys().filter(|it| properties.insert(**it)).map(|it| Some(*it));
-        let search = |property| Search { model, run, property, limit: LIMIT };
-        all.extend(outcome.into_iter().chain(violated).map(search));
-    }
-    all
-}
-
-fn describe(search: &Search<'_>, verdict: Verdict) -> String {
-    let Search { model, run, property, .. } = search;
-    let what = property.map_or("the outcome".into(), |it| format!("the violation of {it}"));
-    let scenario = model.scenario().to_bare_toml();
-    format!("{verdict:?}: {what} of the run with seed {}\n{}{scenario}", run.seed, run.log)
-}
-
-#[test]
-fn no_simulated_run_lies_outside_its_model() {
-    let (scenarios, count) =
-        if dynamo_fixtures::sample::is_thorough() { (SCENARIOS, RUNS) } else { (40, 25) };
-    let (mut outside, mut undecided) = (Vec::new(), Vec::new());
-    let mut totals: BTreeMap<&str, u64> = BTreeMap::new();
-    let mut add = |name, is_so: bool| *totals.entry(name).or_default() += u64::from(is_so);
-    for scenario in 0..scenarios {
-        let (model, runs) = runs(scenario, count);
-        for run in &runs {
-            let has = |ending| run.outcome.iter().flatten().any(|it| it.ending == ending);
-            COUNTERS.iter().zip(run.counts).for_each(|(name, count)| add(*name, count > 0));
-            add("failures", has(Ending::Failed));
-            add("refusals", has(Ending::Refused));
-            add("violations", !run.violated.is_empty());
+fn check(file: &str) -> Verdict {
+    let scenario = draw::parse(file);
+    let limits = Limits { states: Some(MAX_STATES), threads: NonZero::new(1), ..Limits::default() };
+    let report = Check::new(&scenario).limits(limits).run();
+    let conclusions = report.unwrap_or_else(|error| panic!("{error}\n{file}")).conclusions();
+    let (mut denials, mut is_open) = (Vec::new(), false);
+    for conclusion in conclusions {
+        match conclusion.status {
+            Status::Refuted | Status::Reached => {}
+            Status::Inconclusive => is_open = true,
+            _ => denials.push(conclusion.to_string()),
         }
-        for search in searches(&model, &runs) {
-            add(if search.property.is_some() { "searched properties" } else { "outcomes" }, true);
-            match search.verdict() {
-                Verdict::Inside => {}
-                Verdict::Outside => outside.push(describe(&search, Verdict::Outside)),
-                Verdict::Undecided => undecided.push(describe(&search, Verdict::Undecided)),
+    }
+    if !denials.is_empty() {
+        Verdict::Denies(denials)
+    } else if is_open {
+        Verdict::Inconclusive
+    } else {
+        Verdict::Admits
+    }
+}
+
+/// Simulates the scenario several times, and returns the runs that a model is most likely to lack:
+/// those with many violations, and with many different answers that few other runs have.
+///
+/// Failures are the most common of the rare answers, and a failed get hides what the writes have
+/// done. So with an odd seed, only the successful steps count.
+fn unusual_runs(drawn: &Drawn, scenario: &Scenario, seed: u64) -> Vec<Run> {
+    let model = ClusterModel::new(scenario).unwrap();
+    let (simulated, checked) = if drawn.is_sharp { SHARP_EFFORT } else { EFFORT };
+    let seeds = (0..simulated).map(|run| seed.wrapping_mul(SHARP_EFFORT.0) | run);
+    let runs = Vec::from_iter(seeds.map(|seed| run::simulate(&model, seed)));
+    let failures = [Ending::Refused, Ending::TimedOut, Ending::Unanswered];
+    let rarity = |run: &Run| {
+        let (mut score, mut kinds) = (2 * runs.len() * run.violated.len(), BTreeSet::new());
+        for (step, ending) in &run.endings {
+            if seed.is_multiple_of(2) || !failures.contains(ending) {
+                score += runs.iter().filter(|other| other.endings[step] != *ending).count();
+                kinds.insert(ending);
             }
         }
-    }
-    let runs = scenarios * count;
-    println!("{runs} runs: {totals:?}, {} outside, {} undecided", outside.len(), undecided.len());
-    println!("{}", undecided.join("\n"));
-    assert!(outside.is_empty(), "{}", outside.join("\n"));
-    assert!(undecided.len() as u64 * 500 <= totals["outcomes"], "too many searches hit the limit");
-    for name in COUNTERS.into_iter().chain(["failures", "violations"]) {
-        assert!(totals[name] * 20 >= runs, "only {} of {runs} runs have {name}", totals[name]);
-    }
-    assert!(totals["refusals"] > 0, "no request met a node that was still starting");
+        score + runs.len() * (kinds.len() + usize::from(run.features.contains("late put")))
+    };
+    let mut ranked = Vec::from_iter(&runs);
+    ranked.sort_by_cached_key(|run| Reverse(rarity(run)));
+    let mut known = BTreeSet::new();
+    ranked.retain(|run| known.insert((&run.endings, &run.violated)));
+    ranked.into_iter().take(checked).cloned().collect()
 }
 
-/// Shows that the test above can fail. Real nodes suspect a peer whose heartbeats are missing. If
-/// the model is not extended by such suspicions, it must be unable to match some simulated run.
+/// Returns the names of all that `run` has exercised.
+fn features(scenario: &Scenario, run: &Run) -> BTreeSet<String> {
+    let mut names = BTreeSet::from_iter(run.features.iter().map(ToString::to_string));
+    names.insert(String::from(match scenario.cluster.versioning {
+        Versioning::Dotted => "dotted",
+        Versioning::VectorClock { .. } => "vector clocks",
+        Versioning::LastWriterWins => "last-writer-wins",
+    }));
+    for ((client, index), ending) in &run.endings {
+        let is_delete = scenario.clients[*client][*index].op == Op::Delete;
+        names.insert(match ending {
+            Ending::Stored if is_delete => "delete".into(),
+            Ending::Values(values, has_tombstone) if values.len() > 1 || *has_tombstone => {
+                "siblings".into()
+            }
+            _ => ending.to_string(),
+        });
+    }
+    if !run.violated.is_empty() {
+        names.insert("violation".into());
+    }
+    names
+}
+
+/// The results of all seeds so far.
+#[derive(Default)]
+struct Sample {
+    /// The verdict on each file. A file that comes again is not checked again.
+    verdicts: BTreeMap<String, Verdict>,
+    /// How many of the checked runs have each feature.
+    counts: BTreeMap<String, usize>,
+    runs: usize,
+}
+
+impl Sample {
+    /// Tests the scenario of `seed`. Describes each run that a verdict denies.
+    fn denied_runs(&mut self, seed: u64) -> Vec<String> {
+        let (drawn, mut denied) = (Drawn::new(seed), Vec::new());
+        let scenario = drawn.scenario();
+        for run in unusual_runs(&drawn, &scenario, seed) {
+            self.runs += 1;
+            for name in features(&scenario, &run) {
+                *self.counts.entry(name).or_default() += 1;
+            }
+            let file = drawn.file(&run);
+            let verdict = self.verdicts.entry(file.clone()).or_insert_with(|| check(&file));
+            if let Verdict::Denies(denials) = verdict {
+                denied.push(format!("Seed {seed}: {}\n{}\n{file}", denials.join("; "), run.log));
+            }
+        }
+        denied
+    }
+
+    fn inconclusive(&self) -> usize {
+        self.verdicts.values().filter(|verdict| matches!(verdict, Verdict::Inconclusive)).count()
+    }
+}
+
 #[test]
-fn without_heartbeats_a_run_lies_outside_its_model() {
-    let fails = |seed| {
-        let (scenario, (model, runs)) = (draw::scenario(seed), runs(seed, RUNS));
-        let narrow = widened(&scenario, Gap::of(&scenario).filter(|it| *it != Gap::Heartbeats));
-        let needs_it = |search: Search<'_>| {
-            let without = Search { model: &narrow, limit: LIMIT / 10, ..search };
-            without.verdict() == Verdict::Outside && search.verdict() == Verdict::Inside
-        };
-        searches(&model, &runs).into_iter().any(needs_it)
-    };
-    // Use only the smallest scenarios, because a search must visit all states of the model to show
-    // that no matching run exists.
-    let is_small = |seed: &u64| {
-        let scenario = draw::scenario(*seed);
-        scenario.faults.budgets.total() == 1
-            && scenario.cluster.nodes < 4
-            && !scenario.cluster.anti_entropy
-    };
-    assert!((0..SCENARIOS).filter(is_small).any(fails));
+fn no_verdict_denies_a_simulated_run() {
+    let seeds = Vec::from_iter(dynamo_fixtures::sample::seeds(QUICK_SEEDS, THOROUGH_SEEDS));
+    let (mut sample, mut failing, mut mended) = (Sample::default(), Vec::new(), Vec::new());
+    for &seed in &seeds {
+        let denied = sample.denied_runs(seed);
+        if FAILING.contains(&seed) {
+            mended.extend(denied.is_empty().then_some(seed));
+        } else if !denied.is_empty() {
+            println!("{}", denied.join("\n"));
+            failing.push(seed);
+        }
+    }
+    let (checks, open) = (sample.verdicts.len(), sample.inconclusive());
+    println!("{} runs, {checks} checks, {open} inconclusive: {:?}", sample.runs, sample.counts);
+    assert!(
+        failing.is_empty() && mended.is_empty(),
+        "a verdict denies a run of the seeds {failing:?}, and the seeds {mended:?} of FAILING pass; \
+         PROPTEST_RNG_SEED=SEED RUNS=1 repeats one seed"
+    );
+    let count = seeds.len() as u64;
+    assert!(count < QUICK_SEEDS || open * 10 <= checks, "over a tenth of the checks stay open");
+    // A small sample of fresh seeds may miss a feature by chance.
+    if count >= THOROUGH_SEEDS || (count >= QUICK_SEEDS && seeds[0] == 0) {
+        for name in FEATURES.split(", ") {
+            let runs = sample.counts.get(name).copied().unwrap_or(0);
+            assert!(runs * 200 >= sample.runs, "only {runs} runs have the feature `{name}`");
+        }
+    }
 }

@@ -1,239 +1,393 @@
-//! Runs a scenario's clients and faults in the simulator, and records what the clients see.
-//!
-//! A client behaves like the model's client (`models/cluster_model/rules/client.rs`). It has one
-//! request at a time, sends it only to a running node, and starts a new session after a failure.
+//! Simulates one run of a scenario, with the shipped client and the shipped server.
 
-use crate::draw::{Agenda, Outer, Random};
-use dynamo_models::cluster_model::{ClusterModel, Puts, request_id};
-use dynamo_models::scenario::{Op, Property};
-use dynamo_protocol::config::Config;
-use dynamo_protocol::ids::NodeId;
-use dynamo_protocol::message::{Answer, Refusal};
+use crate::agenda::{Gap, Move, Random, agenda, hardware};
+use crate::history::RunHistory;
+use crate::process::{Call, Connection, Pause, Process, Routing, Wake};
+use crate::user::{Next, User};
+use dynamo_models::cluster_model::ClusterModel;
+use dynamo_models::scenario::{self, Ending, Fault, Property, Scenario, Versioning};
+use dynamo_protocol::config::{Config, Quorum};
+use dynamo_protocol::ids::{Key, NodeId, RequestId};
+use dynamo_protocol::membership::Step;
+use dynamo_protocol::message::{Operation, Request};
 use dynamo_simulator::scripted::Scripted;
-use std::collections::BTreeMap;
+use dynamo_transport::codec::{Datagram, Frame, frames_of};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::time::Duration;
 
-/// How long a client waits for a running node before it gives up on its request. This is longer
-/// than any timeout inside the nodes.
-const PATIENCE_MS: f64 = 20_000.0;
+/// Within this time, all nodes suspect a dead peer, and the messages of a request have arrived.
+const SETTLING: Duration = Duration::from_secs(2);
 
-/// The name of the counter of requests that a node refuses at once because it cannot reach a
-/// quorum.
-const CUT_OFF: &str = "refused-cut-off";
+/// A step, as the indexes of its client and of its place in that client's script.
+type StepId = (usize, usize);
 
-/// The names of the simulator's counters whose final values are saved in `Run::counts`.
-pub(crate) const COUNTERS: [&str; 4] =
-    ["faults-crashes", "faults-partitions", "faults-lost-disks", "suspects"];
-
-/// How a request ended for its client.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Ending {
-    Stored,
-    Returned(Puts),
-    Refused,
-    /// The client got an error or no answer. A put may still take effect.
-    #[default]
-    Failed,
-}
-
-impl Ending {
-    pub(crate) fn of(model: &ClusterModel, answer: &Answer) -> Ending {
-        match answer {
-            Answer::Stored { .. } => Ending::Stored,
-            Answer::Found { .. } | Answer::NotFound { .. } => {
-                Ending::Returned(model.returned(answer))
-            }
-            Answer::Refused(_) => Ending::Refused,
-            _ => Ending::Failed,
-        }
-    }
-}
-
-/// For each of the up to two clients, the number of its requests that have ended.
-pub(crate) type Done = [u8; 2];
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Request {
-    pub(crate) ending: Ending,
-    /// For each client, how many of its requests had ended when this request began. This records
-    /// the real-time order of the requests.
-    pub(crate) after: Done,
-    /// Whether this request is a put that the contacted node refused because it could not reach a
-    /// quorum.
-    pub(crate) is_cut_off: bool,
-}
-
-/// Everything that the clients observe in a run: for each client, its requests and their results.
-pub(crate) type Outcome = Vec<Vec<Request>>;
-
-/// An event from outside the nodes (a client's request, or the start or end of a fault), together
-/// with the situation just before that event.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Moment {
-    pub(crate) outer: Outer,
-    pub(crate) after: Done,
-    /// Which node suspects which peer, as a bit set. [`pair`] gives the bit for a node and a peer.
-    pub(crate) suspicions: u16,
-}
-
-pub(crate) fn pair(node: NodeId, peer: NodeId) -> u16 {
-    1 << (4 * node.0 + peer.0)
-}
-
-#[derive(Default)]
+/// What the clients have seen in a run.
+#[derive(Clone, Default)]
 pub(crate) struct Run {
-    pub(crate) seed: u64,
-    pub(crate) outcome: Outcome,
-    /// Each violated property, with the number of events in `timeline` that came before its first
-    /// violation.
-    pub(crate) violated: BTreeMap<Property, usize>,
-    pub(crate) timeline: Vec<Moment>,
-    /// The final value of each counter in [`COUNTERS`], in the same order.
-    pub(crate) counts: [u64; 4],
-    /// A readable log of the requests, faults and answers with their times. A failed test prints
-    /// it.
+    pub(crate) endings: BTreeMap<StepId, Ending>,
+    /// For each step, the names of the other clients' steps and of the layout change that had ended
+    /// when it began.
+    pub(crate) before: BTreeMap<StepId, Vec<String>>,
+    /// The same for the operator's command, if a node has accepted it.
+    pub(crate) before_command: Option<Vec<String>>,
+    pub(crate) violated: BTreeSet<Property>,
+    /// The names of the features that the run has exercised.
+    pub(crate) features: BTreeSet<&'static str>,
+    /// The requests, faults and answers with their times.
     pub(crate) log: String,
 }
 
-#[derive(Clone, Copy)]
-struct Client {
-    session: u8,
-    /// The node whose answer the client is waiting for. `None` if the client has no open request.
-    waits_for: Option<NodeId>,
-    /// When the client sends its next request, or gives up on the current one.
-    due_ms: f64,
-    /// The value of the counter [`CUT_OFF`] just before the client sent its request. An increase
-    /// shows that a refusal was caused by a missing quorum.
-    cut_off: u64,
+impl Run {
+    /// The run's answers, as a line of `[outcomes]`.
+    pub(crate) fn line(&self) -> String {
+        let answers = self.endings.iter().map(|(step, end)| format!("{} = {end}", name(*step)));
+        Vec::from_iter(answers).join(", ")
+    }
+}
+
+fn name((client, index): StepId) -> String {
+    format!("c{client}.{}", index + 1)
+}
+
+/// A client of the scenario: its application, and the library below it.
+struct Participant {
+    user: User,
+    process: Process,
+    /// The settings and the socket of the present `Client`.
+    connection: Option<(Connection, SocketAddr)>,
+    /// How this client reaches the cluster in a step without `@`.
+    free: Connection,
+    /// Whether each step gets a new `Client`, as each call of the command does.
+    reconnects: bool,
+    /// The time at which the library wakes without a datagram. `None` between two steps.
+    deadline: Option<Duration>,
+    /// Whether the network keeps the put of the present step from its node.
+    is_put_late: bool,
 }
 
 struct Runner<'a> {
-    model: &'a ClusterModel,
+    scenario: &'a Scenario,
+    key: Key,
+    /// The key's owners in the first layout.
+    owners: Vec<NodeId>,
     cluster: Scripted,
     random: Random,
-    agenda: Agenda,
-    clients: Vec<Client>,
-    done: Done,
+    clients: Vec<Participant>,
+    history: RunHistory,
+    /// The bit set of the nodes that a partition cuts off at present.
+    far: u8,
+    /// How many more puts may be late because of `late-puts = "on"`.
+    spare_late_puts: u8,
+    /// The first datagram of each late put, with its sender. The client's repeats are lost.
+    late_puts: BTreeMap<RequestId, (SocketAddr, Datagram)>,
     run: Run,
 }
 
+/// Simulates the scenario of `model` on the model's ring. Unless the scenario pins its key, the
+/// run gives the key another name, and so any owners.
 pub(crate) fn simulate(model: &ClusterModel, seed: u64) -> Run {
-    let mut random = Random::new(seed);
-    let agenda = Agenda::draw(model.scenario(), &mut random);
-    let client =
-        |calls: &Vec<f64>| Client { session: 0, waits_for: None, due_ms: calls[0], cut_off: 0 };
-    let clients: Vec<Client> = agenda.calls.iter().map(client).collect();
-    // Build a configuration in which the nodes gossip their membership. Real nodes always do that,
-    // but the model's configuration may not.
+    let (scenario, mut random) = (model.scenario(), Random::new(seed));
+    let named = scenario.keys()[0];
+    let is_pinned = scenario::stem(named) != named;
+    let key = if is_pinned { named.into() } else { format!("{named}~{}", 1 + random.below(99)) };
+    // Real nodes always gossip, which the model's configuration may not do.
     let layout = model.config().founding().unwrap().current().clone();
     let config = Config::founded_on(*model.config().settings(), layout).unwrap();
-    let cluster = Scripted::new(config, clients.len(), agenda.events.clone(), seed).unwrap();
-    let run = Run { seed, outcome: vec![Vec::new(); clients.len()], ..Run::default() };
-    let mut runner = Runner { model, cluster, random, agenda, clients, done: [0; 2], run };
-    while runner.step() {}
-    runner.note_violations();
-    Run { counts: COUNTERS.map(|name| runner.cluster.count(name)), ..runner.run }
+    let nodes = scenario.cluster.nodes.into();
+    let cluster = Scripted::new(config, nodes, hardware(scenario, &mut random), seed).unwrap();
+    let key = Key::from(key.as_str());
+    let owners = model.config().ring().preference_list(&key).primaries();
+    let mut runner = Runner {
+        scenario,
+        key: key.clone(),
+        owners: owners.to_vec(),
+        cluster,
+        random,
+        clients: Vec::new(),
+        history: RunHistory::new(scenario.cluster.versioning == Versioning::LastWriterWins),
+        far: 0,
+        spare_late_puts: scenario.faults[Fault::LostAnswer],
+        late_puts: BTreeMap::new(),
+        run: Run::default(),
+    };
+    runner.note(format!("the key {key} has the owners {owners:?}"));
+    runner.feature("other owners", owners.iter().any(|node| node.0 >= owners.len() as u64));
+    runner.skew_clocks();
+    (0..scenario.clients.len()).for_each(|client| runner.add_client(client));
+    let down = runner.take_down();
+    for (next, gap) in agenda(scenario, &down, &mut runner.random) {
+        runner.make(next);
+        runner.pass(gap);
+    }
+    runner.pass(Gap { awaits_steps: true, time: SETTLING });
+    runner.feature("suspicion", runner.cluster.count("suspects") > 0);
+    Run { violated: runner.history.violated, ..runner.run }
 }
 
 impl Runner<'_> {
-    /// Advances the simulation to the next answer, request, or start or end of a fault. Returns
-    /// false if the run has ended.
-    fn step(&mut self) -> bool {
-        let due = self.clients.iter().map(|client| client.due_ms).enumerate();
-        let (client, due_ms) = due.min_by(|a, b| a.1.total_cmp(&b.1)).expect("a client");
-        let change = self.agenda.changes.first().copied().filter(|(at_ms, _)| *at_ms <= due_ms);
-        if change.is_none() && due_ms.is_infinite() {
-            return false;
-        }
-        // Stop a microsecond before a fault begins or ends, to record the situation before it.
-        let end_ms = change.map_or(due_ms, |(at_ms, _)| at_ms - 0.001);
-        match (self.cluster.next_answer(end_ms), change) {
-            (Some((client, answer)), _) => self.end(client, Some(answer)),
-            (None, Some((at_ms, outer))) => self.change(at_ms, outer),
-            (None, None) if self.clients[client].waits_for.is_some() => self.end(client, None),
-            (None, None) => self.call(client),
-        }
-        true
+    fn note(&mut self, text: String) {
+        self.run.log += &format!("{:9.1} ms  {text}\n", self.cluster.now().at.as_secs_f64() * 1e3);
     }
 
-    fn nodes(&self) -> impl Iterator<Item = NodeId> + use<> {
-        (0..self.model.scenario().cluster.nodes.into()).map(NodeId)
-    }
-
-    fn note_violations(&mut self) {
-        for property in self.cluster.violated() {
-            self.run.violated.entry(property).or_insert(self.run.timeline.len());
+    fn feature(&mut self, name: &'static str, is_exercised: bool) {
+        if is_exercised {
+            self.run.features.insert(name);
         }
     }
 
-    fn record(&mut self, outer: Outer) {
-        self.note_violations();
-        let pairs = self.nodes().flat_map(|node| self.nodes().map(move |peer| (node, peer)));
-        let pairs = pairs.filter(|(node, peer)| self.cluster.suspects(*node, *peer));
-        let suspicions = pairs.map(|(node, peer)| pair(node, peer)).sum();
-        self.run.timeline.push(Moment { outer, after: self.done, suspicions });
-        self.run.log += &format!("{:9.1} ms  {outer:?}\n", self.cluster.now_ms());
+    fn nodes(&self) -> std::ops::Range<u32> {
+        0..self.scenario.cluster.nodes.into()
     }
 
-    fn change(&mut self, at_ms: f64, outer: Outer) {
-        self.agenda.changes.remove(0);
-        self.record(outer);
-        let (Outer::Crash(node) | Outer::LoseDisk(node)) = outer else { return };
-        // The crashed node will never answer its open requests. Let their clients give up after a
-        // random pause, instead of waiting for `PATIENCE_MS`.
-        for client in self.clients.iter_mut().filter(|client| client.waits_for == Some(node)) {
-            client.due_ms = at_ms + self.random.pause_ms();
-        }
-    }
-
-    fn call(&mut self, client: usize) {
-        let (plan, step) = (self.model.plan(), usize::from(self.done[client]));
-        let next = plan.step(client, step).expect("only a client with requests is due");
-        let is_meant = |node: &NodeId| next.contact.is_none_or(|it| u64::from(it) == node.0);
-        let up = Vec::from_iter(self.nodes().filter(is_meant).filter(|it| self.cluster.is_up(*it)));
-        if up.is_empty() {
-            let now_ms = self.cluster.now_ms();
-            let next_change_ms = self.agenda.changes.first().map_or(now_ms, |(at_ms, _)| *at_ms);
-            self.clients[client].due_ms = next_change_ms + self.random.pause_ms();
+    fn skew_clocks(&mut self) {
+        if self.scenario.faults.excludes_skew || self.random.one_in(5) {
             return;
         }
-        let node = self.random.one_of(&up);
-        self.record(Outer::Call(client, node));
-        self.run.outcome[client].push(Request { after: self.done, ..Request::default() });
-        let id = request_id(client, self.clients[client].session, step);
-        self.clients[client].cut_off = self.cluster.count(CUT_OFF);
-        match plan.put(client, step) {
-            Some(put) => {
-                self.cluster.put(client, node, id, plan.value(put), next.op == Op::PutBlind)
-            }
-            None => self.cluster.get(client, node, id),
-        }
-        self.clients[client].waits_for = Some(node);
-        self.clients[client].due_ms = self.cluster.now_ms() + PATIENCE_MS;
+        let most_ms = self.random.one_of(&[50.0, 3_000.0, 3_000.0]);
+        let skews = Vec::from_iter(self.nodes().map(|_| self.random.time(0.0, most_ms)));
+        self.nodes().zip(&skews).for_each(|(node, skew)| self.cluster.set_skew(node, *skew));
+        self.note(format!("the clocks are ahead by {skews:.0?}"));
+        self.feature(
+            "skewed clocks",
+            self.scenario.cluster.versioning == Versioning::LastWriterWins,
+        );
     }
 
-    /// Ends the client's request. Without an `answer`, the client gives up.
-    fn end(&mut self, client: usize, answer: Option<Answer>) {
-        let (step, now_ms) = (usize::from(self.done[client]), self.cluster.now_ms());
-        let ending = answer.as_ref().map_or(Ending::Failed, |it| Ending::of(self.model, it));
-        self.cluster.give_up(client);
-        let request = &mut self.run.outcome[client][step];
-        request.ending = ending;
-        request.is_cut_off = answer == Some(Answer::Refused(Refusal::Busy))
-            && self.model.plan().put(client, step).is_some()
-            && self.cluster.count(CUT_OFF) > self.clients[client].cut_off;
-        self.run.log += &match ending {
-            Ending::Failed | Ending::Refused => format!("{now_ms:9.1} ms  c{client}: {answer:?}\n"),
-            _ => format!("{now_ms:9.1} ms  c{client}: {ending:?}\n"),
-        };
-        self.done[client] += 1;
-        if answer.is_none_or(|answer| self.model.plan().ends_session(client, step, &answer)) {
-            self.clients[client].session = self.done[client];
+    fn add_client(&mut self, client: usize) {
+        let mut nodes = Vec::from_iter(self.nodes().map(|node| self.cluster.address(node)));
+        let first = self.random.below(nodes.len());
+        nodes.rotate_left(first);
+        let routings = [Routing::Default, Routing::ServerDriven, Routing::PartitionAware];
+        let (routing, reconnects) = (self.random.one_of(&routings), self.random.one_in(3));
+        self.note(format!("c{client}: {routing:?} from n{first}, reconnects: {reconnects}"));
+        self.clients.push(Participant {
+            user: User::new(self.scenario, client),
+            process: Process::spawn(self.random.below(usize::MAX) as u64),
+            connection: None,
+            free: Connection { nodes, routing, quorum: None },
+            reconnects,
+            deadline: None,
+            is_put_late: false,
+        });
+    }
+
+    /// Crashes the nodes of `down`, waits until the others suspect them, and returns them.
+    fn take_down(&mut self) -> Vec<u32> {
+        let choices = [vec![self.scenario.clone()], scenario::Down::other_choices(self.scenario)];
+        let choices = Vec::from_iter(choices.iter().flatten().map(|choice| choice.faults.down));
+        let chosen = self.random.one_of(&choices);
+        let down = Vec::from_iter(chosen.nodes().map(|node| node as u32));
+        // The model begins with a cluster in which no message of the start is left.
+        self.pass(Gap { awaits_steps: false, time: SETTLING / 4 });
+        if !down.is_empty() {
+            down.iter().for_each(|node| self.cluster.crash(*node, false));
+            self.note(format!("the nodes {down:?} are down"));
+            self.feature("down", true);
+            self.pass(Gap { awaits_steps: false, time: SETTLING });
         }
-        self.clients[client].waits_for = None;
-        self.clients[client].due_ms = match self.agenda.calls[client].get(step + 1) {
-            Some(at_ms) if *at_ms > now_ms => *at_ms,
-            Some(_) => now_ms + self.random.pause_ms(),
-            None => f64::INFINITY,
+        down
+    }
+
+    fn make(&mut self, next: Move) {
+        match next {
+            Move::Step(client) => return self.begin(client),
+            Move::Command => return self.command(),
+            Move::Crash(node) => self.cluster.crash(node, false),
+            Move::LoseDisk(node) => self.cluster.crash(node, true),
+            Move::Restart(node) => self.cluster.restart(node),
+            Move::Partition(far) => {
+                let holds = self.random.one_in(2);
+                let sides = self.nodes().map(|node| far >> node & 1 == 1).collect();
+                self.cluster.partition(sides, holds);
+                self.far = far;
+                self.feature(if holds { "delaying partition" } else { "losing partition" }, true);
+                return self.note(format!("Partition({far:#b}), delays datagrams: {holds}"));
+            }
+            Move::Heal => {
+                self.cluster.heal();
+                self.far = 0;
+            }
+            Move::DeliverLatePuts => return self.deliver_late_puts(),
+        }
+        self.feature("crash", matches!(next, Move::Crash(_)));
+        self.feature("lost disk", matches!(next, Move::LoseDisk(_)));
+        self.note(format!("{next:?}"));
+    }
+
+    fn command(&mut self) {
+        let order = &self.scenario.membership.as_ref().unwrap().operators[0][0];
+        let member = |node: u8| self.cluster.member(node.into());
+        let step = match order.what[0] {
+            scenario::Move::Join(new) => Step::Join(member(new)),
+            scenario::Move::Leave(old) => Step::Leave(NodeId(old.into())),
+            scenario::Move::Replace(old, new) => {
+                Step::Replace { old: NodeId(old.into()), new: member(new) }
+            }
+            scenario::Move::Replication(replication) => Step::Replication(replication),
+            other => panic!("{other:?} is never drawn"),
         };
+        if self.cluster.change_layout(order.contact.into(), &[step]) {
+            self.run.before_command = Some(self.ended_steps(None));
+            self.note(order.to_string());
+        }
+    }
+
+    /// Names the last step that has ended, for each client but `except`.
+    fn ended_steps(&self, except: Option<usize>) -> Vec<String> {
+        let others = (0..self.clients.len()).filter(|client| Some(*client) != except);
+        let last = |client: usize| Some((client, self.clients[client].user.done.checked_sub(1)?));
+        others.filter_map(last).map(name).collect()
+    }
+
+    fn has_open_step(&self) -> bool {
+        self.clients.iter().any(|client| client.deadline.is_some())
+    }
+
+    fn pass(&mut self, gap: Gap) {
+        while gap.awaits_steps && self.has_open_step() {
+            self.advance(Duration::MAX);
+        }
+        let end = self.cluster.now().at + gap.time;
+        while self.cluster.now().at < end {
+            self.advance(end);
+        }
+        self.history.check_disks(&self.cluster.versions(&self.key));
+    }
+
+    /// Handles one event that is due by `end`, and runs the clients that have something to do.
+    fn advance(&mut self, end: Duration) {
+        let deadlines = self.clients.iter().filter_map(|client| client.deadline);
+        self.cluster.step(deadlines.fold(end, Duration::min));
+        for client in 0..self.clients.len() {
+            let Participant { deadline, connection, .. } = &self.clients[client];
+            let (Some(deadline), Some((_, socket))) = (*deadline, connection) else { continue };
+            let (now, arrived) = (self.cluster.now(), self.cluster.receive(*socket));
+            if deadline <= now.at || !arrived.is_empty() {
+                self.wake(client, Wake { now, arrived, call: None });
+            }
+        }
+    }
+
+    fn begin(&mut self, client: usize) {
+        while self.clients[client].deadline.is_some() {
+            self.advance(Duration::MAX);
+        }
+        let mut before = self.ended_steps(Some(client));
+        if self.cluster.has_changed_layout() {
+            before.push("o0.1".into());
+            self.feature("step after a layout change", true);
+        } else {
+            self.feature("step in a layout change", self.run.before_command.is_some());
+        }
+        self.feature("overlapping steps", self.has_open_step());
+        let Participant { user, reconnects, connection, .. } = &mut self.clients[client];
+        let (id, step) = ((client, user.done), user.step().clone());
+        let has_reconnected = *reconnects && connection.take().is_some();
+        self.feature("new client", has_reconnected);
+        self.feature(if step.contact.is_some() { "named contact" } else { "free contact" }, true);
+        self.feature("level", step.quorum.and_then(Quorum::level).is_some());
+        self.feature("kind of quorum", step.quorum.and_then(Quorum::kind).is_some());
+        self.note(format!("{} begins: {step}", name(id)));
+        self.run.before.insert(id, before);
+        self.clients[client].is_put_late = step.is_put() && self.draw_lateness(&step);
+        let next = self.clients[client].user.begin(&mut self.history);
+        self.follow(client, next);
+    }
+
+    /// Decides whether the write of `step` is late on its way from the client to the node. That
+    /// needs `late-puts = "on"`, or a partition that could leave this write in doubt anyway.
+    fn draw_lateness(&mut self, step: &scenario::Step) -> bool {
+        if self.spare_late_puts > 0 && self.random.one_in(2) {
+            self.spare_late_puts -= 1;
+            return true;
+        }
+        let Some(node) = step.contact else { return false };
+        let Scenario { cluster, membership, faults, .. } = self.scenario;
+        let needs_peer = cluster.w > 1 || !self.owners.contains(&NodeId(node.into()));
+        let is_plain = step.quorum.is_none() && membership.is_none() && faults.down.is_none();
+        self.far == 1 << node && needs_peer && is_plain && self.random.one_in(2)
+    }
+
+    fn deliver_late_puts(&mut self) {
+        // A put is late only if its client has given up.
+        if self.clients.iter().any(|client| client.is_put_late) {
+            return;
+        }
+        for (socket, datagram) in std::mem::take(&mut self.late_puts).into_values() {
+            self.note(format!("a late put travels on to {}", datagram.to));
+            self.feature("late put", true);
+            self.cluster.send(socket, datagram);
+        }
+    }
+
+    fn follow(&mut self, client: usize, next: Next) {
+        match next {
+            Next::Call(method, level) => {
+                let connection = self.connect(client);
+                let (_, socket) = self.clients[client].connection.as_ref().unwrap();
+                let (now, arrived) = (self.cluster.now(), self.cluster.receive(*socket));
+                let call = Some(Call { connection, key: self.key.clone(), level, method });
+                self.wake(client, Wake { now, arrived, call });
+            }
+            Next::End(ending) => {
+                let participant = &mut self.clients[client];
+                let id = (client, participant.user.done);
+                participant.user.end();
+                (participant.deadline, participant.is_put_late) = (None, false);
+                self.run.endings.insert(id, ending);
+                self.note(format!("{} = {ending}", name(id)));
+            }
+        }
+    }
+
+    /// Returns a new connection, unless the client's present one fits its step. A step with `@`
+    /// needs a client that talks only to that node.
+    fn connect(&mut self, client: usize) -> Option<(Connection, SocketAddr)> {
+        let Participant { user, connection, free, .. } = &mut self.clients[client];
+        let quorum = user.step().quorum.and_then(Quorum::kind);
+        let wanted = match user.step().contact {
+            Some(node) => {
+                let nodes = vec![self.cluster.address(node.into())];
+                Connection { nodes, routing: Routing::ServerDriven, quorum }
+            }
+            None => Connection { quorum, ..free.clone() },
+        };
+        if connection.as_ref().is_some_and(|(present, _)| *present == wanted) {
+            return None;
+        }
+        *connection = Some((wanted, self.cluster.open_socket()));
+        connection.clone()
+    }
+
+    fn wake(&mut self, client: usize, wake: Wake) {
+        let (sent, pause) = self.clients[client].process.run(wake);
+        sent.into_iter().for_each(|datagram| self.send(client, datagram));
+        match pause {
+            Pause::Until(deadline) => self.clients[client].deadline = Some(deadline),
+            Pause::Returned(returned) => {
+                self.note(format!("c{client} gets {returned}"));
+                let next = self.clients[client].user.resume(returned, &mut self.history);
+                self.follow(client, next);
+            }
+        }
+    }
+
+    /// Passes a client's datagram to the network, and records the write in it.
+    fn send(&mut self, client: usize, datagram: Datagram) {
+        let Participant { user, connection, is_put_late, .. } = &self.clients[client];
+        let (socket, mut put) = (connection.as_ref().unwrap().1, None);
+        for frame in frames_of(&datagram.bytes).unwrap_or_default() {
+            if let Frame::Request(Request { id, operation: Operation::Put { value, .. }, .. }) =
+                frame
+            {
+                self.history.send(id, user.write, value);
+                put = Some(id);
+            }
+        }
+        match put {
+            Some(id) if *is_put_late => _ = self.late_puts.entry(id).or_insert((socket, datagram)),
+            _ => self.cluster.send(socket, datagram),
+        }
     }
 }
