@@ -65,6 +65,9 @@ pub(crate) struct Memory {
     /// The context of the session's latest read, and the writes that the read returned. Cleared
     /// when the session uses the context for a write.
     pub(crate) context: Option<(Context, Vec<Write>)>,
+    /// Whether the session has read the key, and has not written it since. Otherwise a delete reads
+    /// first, as `ClientStore::delete` does.
+    pub(crate) is_just_read: bool,
     pub(crate) read: Vec<Write>,
     /// The session's own acknowledged writes that its latest read has seen. A read sees a write if
     /// it returns that write, or a newer write that replaced it. The session's other acknowledged

@@ -32,8 +32,10 @@ impl World {
         }
         let knows = self.clients.all[client as usize].memory.get(&key);
         let has_read = knows.is_some_and(|memory| memory.context.is_some());
+        let has_just_read = knows.is_some_and(|memory| memory.is_just_read);
         match task {
-            Task::Put | Task::Delete if has_read => self.put(client, key, task),
+            Task::Put if has_read => self.put(client, key, task),
+            Task::Delete if has_just_read => self.put(client, key, task),
             Task::Blind | Task::Probe(_) => self.put(client, key, task),
             Task::Get | Task::Put | Task::Update | Task::Delete => self.get(client, key, task),
         }
@@ -50,6 +52,7 @@ impl World {
 
     fn put(&mut self, client: u32, key: u32, task: Task) {
         let memory = self.clients.all[client as usize].memory.entry(key).or_default();
+        memory.is_just_read = false;
         let is_blind = matches!(task, Task::Blind | Task::Probe(_));
         let known = if is_blind { None } else { memory.context.take() };
         let (context, read) = known.map_or((None, vec![]), |(context, read)| (Some(context), read));
@@ -111,6 +114,7 @@ impl World {
         let result = name_of_answer(&answer);
         let Some((client, waiting)) = self.clients.finish(id, result, self.now) else { return };
         self.counters.count(result);
+        let is_in_doubt = is_in_doubt(&answer);
         let asking = &mut self.clients.all[client as usize];
         match (&waiting.asks, answer) {
             (Asks::Put(write), Answer::Stored { .. }) => {
@@ -147,7 +151,12 @@ impl World {
                 return self.go_on(client);
             }
         }
+        if let Asks::Get(_) = waiting.asks {
+            let memory = self.clients.all[client as usize].memory.entry(waiting.key).or_default();
+            memory.is_just_read = !is_in_doubt;
+        }
         match (waiting.task, &waiting.asks) {
+            (Task::Delete, Asks::Get(_)) if is_in_doubt => self.go_on(client),
             (Task::Update | Task::Put | Task::Delete, Asks::Get(_)) => {
                 self.put(client, waiting.key, waiting.task);
             }
@@ -293,6 +302,14 @@ impl World {
     }
 }
 
+/// Whether a get has found nothing, but no owner of the key has answered. The key may then still
+/// have a value. The client library sends no delete after such a get, because that delete would
+/// succeed and remove nothing.
+pub fn is_in_doubt(answer: &Answer) -> bool {
+    matches!(answer, Answer::NotFound { deletes, replicas, .. }
+        if deletes.is_empty() && replicas.primaries.is_empty() && !replicas.fallbacks.is_empty())
+}
+
 /// Returns the name under which the results count `answer`, such as `puts-stored`.
 pub fn name_of_answer(answer: &Answer) -> &'static str {
     match answer {
@@ -302,5 +319,66 @@ pub fn name_of_answer(answer: &Answer) -> &'static str {
         Answer::QuorumUnavailable { .. } => "quorum-unavailable",
         Answer::TimedOut | Answer::OtherSession { .. } => "timed-out",
         Answer::Refused(_) => "refused",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::queue::Time;
+    use crate::file::setup::Simulation;
+    use crate::parts::sockets::Sockets;
+    use crate::world::Prepared;
+
+    /// Returns a world with one client and one key. The client's requests wait in `Sockets::calls`,
+    /// so that the test answers them. The client has sent the get that precedes its first delete.
+    fn deleting_world() -> World {
+        let text = "nodes = 3\ncluster = { n = 2, r = 1, w = 1 }\nlibrary = {}\n\
+            load = { clients = 1, keys = 1, mix = { delete = 1 } }";
+        let setup: Simulation = toml::from_str(text).unwrap();
+        let mut world = World::new(&Prepared::new(&setup).unwrap(), 0);
+        while sockets(&mut world).calls.is_empty() && world.step(Time(u64::MAX)) {}
+        world
+    }
+
+    fn sockets(world: &mut World) -> &mut Sockets {
+        world.sockets.as_mut().unwrap()
+    }
+
+    /// Answers the client's open request with `answer`, and returns that request's operation.
+    fn reply(world: &mut World, answer: Answer) -> Operation {
+        let (_, request) = sockets(world).calls.pop_front().expect("a request");
+        world.answered(request.id, answer);
+        request.operation
+    }
+
+    fn nothing_found(world: &World, primaries: Vec<NodeId>, fallbacks: Vec<NodeId>) -> Answer {
+        let context = world.files.config.versioning().empty_context();
+        Answer::NotFound { deletes: vec![], context, replicas: Replicas { primaries, fallbacks } }
+    }
+
+    #[test]
+    fn a_delete_reads_again_after_a_blind_put() {
+        let world = &mut deleting_world();
+        let stored = Answer::Stored { replicas: Replicas::default() };
+        let nothing = nothing_found(world, vec![NodeId(0)], vec![]);
+        assert_eq!(reply(world, nothing.clone()), Operation::Get);
+        assert!(matches!(reply(world, stored.clone()), Operation::Put { value: None, .. }));
+        world.get(0, 0, Task::Get);
+        reply(world, nothing);
+        world.put(0, 0, Task::Blind);
+        reply(world, stored);
+        world.begin(0);
+        assert_eq!(reply(world, Answer::TimedOut), Operation::Get);
+        assert!(sockets(world).calls.is_empty(), "the get has failed");
+    }
+
+    #[test]
+    fn a_delete_is_not_sent_if_only_fallbacks_have_found_nothing() {
+        let world = &mut deleting_world();
+        reply(world, nothing_found(world, vec![], vec![NodeId(2)]));
+        assert!(sockets(world).calls.is_empty());
+        world.begin(0);
+        assert_eq!(reply(world, Answer::TimedOut), Operation::Get);
     }
 }

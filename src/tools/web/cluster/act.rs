@@ -77,29 +77,60 @@ fn ask(query: &Query, watched: &mut Watched, node: usize) -> Result<(), Refusal>
     };
     let key = text("key")?;
     let context = watched.answers.contexts.get(&key).cloned();
-    let at_ms = to_microseconds(watched.cluster.look().now_ms);
-    let mut row = Row { at_ms, key: key.clone(), node: Some(node), ..Row::default() };
-    let operation;
-    (row.operation, operation) = match query.get("operation") {
+    let is_delete = query.get("operation") == Some("delete");
+    let reads_first = is_delete && !watched.answers.just_read.contains(&key);
+    let operation = match query.get("operation") {
         Some("put") => {
-            let value = Value::from(row.value.insert(text("value")?).as_str());
             let context = context.filter(|_| query.get("replaces") == Some("on"));
-            ("put", Operation::Put { context, value: Some(value) })
+            Operation::Put { context, value: Some(Value::from(text("value")?.as_str())) }
         }
-        Some("delete") if context.is_none() => {
-            let why = "Not sent: a delete removes only what you have read: get the key first.";
-            return Err(Refusal::new(why));
-        }
-        Some("delete") => ("delete", Operation::Put { context, value: None }),
-        _ => ("get", Operation::Get),
+        Some("delete") if !reads_first => Operation::Put { context, value: None },
+        _ => Operation::Get,
     };
+    watched.key = Some(key.clone());
+    let sent = send(watched, node, &key, operation);
+    let ticket = sent.map_err(|why| Refusal::new(format!("Not sent: {why}.")))?;
+    if reads_first {
+        watched.answers.before_delete.insert(ticket);
+    }
+    Ok(())
+}
+
+/// Sends the deletes that have waited for a get of their key.
+pub(super) fn send_deletes(watched: &mut Watched) {
+    for (node, key) in std::mem::take(&mut watched.answers.due_deletes) {
+        let context = watched.answers.contexts.get(&key).cloned();
+        if let Err(why) = send(watched, node, &key, Operation::Put { context, value: None }) {
+            watched.answers.drop_delete(node, &key, &why);
+        }
+    }
+}
+
+/// Sends one request, and returns its number.
+fn send(
+    watched: &mut Watched,
+    node: usize,
+    key: &str,
+    operation: Operation,
+) -> Result<u64, String> {
+    let at_ms = to_microseconds(watched.cluster.look().now_ms);
+    let mut row = Row { at_ms, key: key.into(), node: Some(node), ..Row::default() };
+    row.operation = match &operation {
+        Operation::Get => "get",
+        Operation::Put { value: None, .. } => "delete",
+        Operation::Put { value: Some(value), .. } => {
+            row.value = Some(String::from_utf8_lossy(&value.0).into_owned());
+            "put"
+        }
+    };
+    if operation != Operation::Get {
+        watched.answers.just_read.remove(key);
+    }
     let value = row.value.as_ref().map_or(String::new(), |value| format!(" = {value}"));
     let description = visible(&format!("{} {key}{value} at n{node}", row.operation));
-    watched.key = Some(key.clone());
-    let asked = watched.cluster.ask(node, Key::from(key.as_str()), operation);
-    let ticket = asked.map_err(|why| Refusal::new(format!("Not sent: {why}.")))?;
+    let ticket = watched.cluster.ask(node, Key::from(key), operation)?;
     watched.answers.waiting.insert(ticket, (row, description));
-    Ok(())
+    Ok(ticket)
 }
 
 fn load(query: &Query, watched: &mut Watched) -> Result<(), Refusal> {

@@ -7,8 +7,8 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{Answer, Replicas};
 use dynamo_protocol::versions::{Context, Written};
 use dynamo_protocol::words::visible;
-use dynamo_simulator::live::name_of_answer;
-use std::collections::BTreeMap;
+use dynamo_simulator::live::{is_in_doubt, name_of_answer};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum number of answered requests that the page shows. The same limit applies to requests
 /// that still wait for an answer.
@@ -24,6 +24,13 @@ pub(super) struct Answers {
     answered: Vec<Answered>,
     /// The context of the user's latest read of each key.
     pub(super) contexts: BTreeMap<String, Context>,
+    /// The keys that the user has read, and has not written since. A delete of any other key reads
+    /// first, as the client library does.
+    pub(super) just_read: BTreeSet<String>,
+    /// The numbers of the waiting gets that a delete follows.
+    pub(super) before_delete: BTreeSet<u64>,
+    /// The deletes whose gets have succeeded, as (node, key). `act::send_deletes` sends them.
+    pub(super) due_deletes: Vec<(usize, String)>,
 }
 
 /// The answer to a request, in words.
@@ -56,18 +63,47 @@ impl Answers {
                 None => (Row::default(), "the cluster".into()),
             };
             let key = row.key.clone();
-            if let Ok(Answer::Found { context, .. } | Answer::NotFound { context, .. }) = &answer {
-                self.contexts.insert(key.clone(), context.clone());
-            }
+            let has_read = answer.as_ref().is_ok_and(|answer| self.remember(&key, answer));
+            let is_before_delete = ticket.is_some_and(|ticket| self.before_delete.remove(&ticket));
+            let deleting_node = if is_before_delete { row.node } else { None };
             row.result = answer.as_ref().map_or("given-up", name_of_answer);
             let (answer, values) = in_words(answer);
             if ticket.is_some() {
                 row.value = row.value.or((!values.is_empty()).then(|| values.join(", ")));
                 self.finished.push(Row { took_ms: to_microseconds(now_ms - row.at_ms), ..row });
             }
-            self.answered.insert(0, Answered { key, request, answer, values });
-            self.answered.truncate(MAX_ANSWERS);
+            self.show(Answered { key: key.clone(), request, answer, values });
+            match deleting_node {
+                Some(node) if has_read => self.due_deletes.push((node, key)),
+                Some(node) => self.drop_delete(node, &key, "the key could not be read first"),
+                None => {}
+            }
         }
+    }
+
+    /// Keeps the context of a get's `answer`. Returns whether a delete may rely on that answer.
+    fn remember(&mut self, key: &str, answer: &Answer) -> bool {
+        let (Answer::Found { context, .. } | Answer::NotFound { context, .. }) = answer else {
+            return false;
+        };
+        self.contexts.insert(key.into(), context.clone());
+        if is_in_doubt(answer) {
+            self.just_read.remove(key);
+            return false;
+        }
+        self.just_read.insert(key.into());
+        true
+    }
+
+    /// Shows that the delete of `key` at `node` is not sent, and `why`.
+    pub(super) fn drop_delete(&mut self, node: usize, key: &str, why: &str) {
+        let request = visible(&format!("delete {key} at n{node}"));
+        self.show(Answered { request, answer: format!("not sent: {why}"), ..Answered::default() });
+    }
+
+    fn show(&mut self, answered: Answered) {
+        self.answered.insert(0, answered);
+        self.answered.truncate(MAX_ANSWERS);
     }
 
     pub(super) fn shown(&self) -> Vec<Answered> {

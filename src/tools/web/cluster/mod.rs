@@ -132,6 +132,7 @@ impl Watched {
     fn look(&mut self) -> Snapshot {
         let mut sight = self.cluster.look();
         self.answers.take(self.cluster.answers(), sight.now_ms);
+        act::send_deletes(self);
         for (number, node) in sight.nodes.iter_mut().enumerate().filter(|(_, node)| !node.is_up) {
             // The node is down. Its copies are unknown, because it may have lost its disk. It will
             // never answer the requests that were waiting for it.

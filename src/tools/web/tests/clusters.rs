@@ -32,6 +32,19 @@ impl Town {
         }
         panic!("{text} does not come");
     }
+
+    /// Lets simulated time pass until all of the user's requests have ended.
+    fn wait_for_answers(&self) -> String {
+        let mut shown = (0..10_000).map(|_| self.wait("id=\"replies\""));
+        shown.find(|parts| !parts.contains("no answer yet")).expect("the answers")
+    }
+
+    /// Returns the operations of the requests that have ended, oldest first.
+    fn operations(&self) -> Vec<String> {
+        let file = ask_with(&self.clusters, &self.tick.replace("tick", "requests"));
+        let cells = file.lines().flat_map(|line| line.split(','));
+        cells.filter(|cell| ["get", "put", "delete"].contains(cell)).map(String::from).collect()
+    }
 }
 
 #[test]
@@ -66,6 +79,32 @@ fn a_node_that_is_cut_off_or_paused_is_missed_and_comes_back() {
         town.act("ask&node=1&operation=get&key=cart");
         assert!(town.wait("get cart at n1").contains("apples"), "{away}");
     }
+}
+
+#[test]
+fn a_delete_reads_first_unless_the_key_was_just_read() {
+    let town = Town::start("nodes=3&n=3&r=2&w=2");
+    let ask = |operation: &str| {
+        town.act(&format!("ask&node=0&operation={operation}&key=cart&value=apples"));
+        town.wait_for_answers()
+    };
+    town.wait("data-agree=\"true\"");
+    for operation in ["get", "put", "delete"] {
+        ask(operation);
+    }
+    assert_eq!(ask("get").matches("there is no value").count(), 2, "the put is deleted");
+    ask("delete");
+    assert_eq!(town.operations(), ["get", "put", "get", "delete", "get", "delete"]);
+}
+
+#[test]
+fn a_delete_is_not_sent_if_its_get_fails() {
+    let town = Town::start("nodes=3&n=3&r=2&w=1");
+    town.act("fail&node=1");
+    town.act("fail&node=2");
+    town.act("ask&node=0&operation=delete&key=cart");
+    assert!(town.wait_for_answers().contains("not sent: the key could not be read first"));
+    assert_eq!(town.operations(), ["get"]);
 }
 
 #[test]
