@@ -188,7 +188,8 @@ impl Kind {
             Kind::Expire => scenario.expiry.is_on(),
             Kind::Omit => scenario.may_omit_a_write() && suspects,
             Kind::NewSession => {
-                let crash_forgets = cluster.durability != Durability::Durable || faults.restored_disks;
+                let crash_forgets =
+                    cluster.durability != Durability::Durable || faults.restored_disks;
                 may(Fault::DiskLoss) || (goes_down && crash_forgets)
             }
             Kind::LatePut => faults.doubtful_puts_are_late,

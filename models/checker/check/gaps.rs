@@ -277,7 +277,9 @@ impl Finding {
         let is_searched = match gap {
             Gap::Heartbeats => true,
             Gap::DiskCheck => restarting().is_some(),
-            Gap::Confirmation => restarting().is_some_and(|model| model.scenario().membership.is_some()),
+            Gap::Confirmation => {
+                restarting().is_some_and(|model| model.scenario().membership.is_some())
+            }
             Gap::LateMessages | Gap::Repeats | Gap::OtherInputs => false,
         };
         is_searched.then_some(delays)

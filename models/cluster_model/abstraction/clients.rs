@@ -54,12 +54,14 @@ impl Abstraction {
         for client in 0..self.model().plan().clients() {
             let mut contacts: SmallVec<[u8; 8]> = SmallVec::new();
             for action in offered {
-                if matches!(self.real.parts.actions[action.number], Action::Call { client: caller, .. } if caller == client) {
+                if matches!(self.real.parts.actions[action.number], Action::Call { client: caller, .. } if caller == client)
+                {
                     contacts.push(action.node);
                 }
             }
             // The request fails if all nodes of one group are down.
-            let group_size = if self.model().tries_all_nodes(run, client) { contacts.len() } else { 1 };
+            let group_size =
+                if self.model().tries_all_nodes(run, client) { contacts.len() } else { 1 };
             for group in contacts.chunks(group_size.max(1)) {
                 let Some(crashed) = self.after_crashes(caches, state, group) else { continue };
                 let give_up = Action::GiveUp { client, node: NodeId(group[0].into()) };
@@ -72,7 +74,12 @@ impl Abstraction {
 
     /// Returns `state` with a crash spent for each of `nodes` that has not had one. Returns `None`
     /// if the budget is too small.
-    fn after_crashes(&self, caches: &mut Caches, state: &AbstractState, nodes: &[u8]) -> Option<AbstractState> {
+    fn after_crashes(
+        &self,
+        caches: &mut Caches,
+        state: &AbstractState,
+        nodes: &[u8],
+    ) -> Option<AbstractState> {
         let mut after = state.clone();
         for &node in nodes.iter().filter(|node| !state.lossy.has_node(**node)) {
             if self.left(&after)[Fault::Crash] == 0 {
@@ -86,8 +93,14 @@ impl Abstraction {
 
     /// Returns `action` in its compact form. `name` is the key of that result in the cache of
     /// moves. It must be at least 2^32, because lower keys are the numbers of hosts.
-    pub(super) fn packed_action(&self, caches: &mut Caches, name: u128, action: impl FnOnce() -> Action) -> PackedAction {
-        let ask = |caches: &mut Caches| caches.abstraction.actions.add([self.real.pack_action(action())]);
+    pub(super) fn packed_action(
+        &self,
+        caches: &mut Caches,
+        name: u128,
+        action: impl FnOnce() -> Action,
+    ) -> PackedAction {
+        let ask =
+            |caches: &mut Caches| caches.abstraction.actions.add([self.real.pack_action(action())]);
         let list = cached(caches, |answers| &mut answers.moves, name, ask);
         caches.abstraction.actions.get(list)[0]
     }

@@ -25,8 +25,9 @@ impl Trace {
     pub fn shown_step(&self, step: &Step) -> Step {
         let numbering = self.model.numbering();
         let mut action = numbering.action(&step.action);
-        if let Action::Call { client, what, .. } | Action::LoseAnswer { client, what, .. } | Action::LatePut { client, what, .. } =
-            &mut action
+        if let Action::Call { client, what, .. }
+        | Action::LoseAnswer { client, what, .. }
+        | Action::LatePut { client, what, .. } = &mut action
             && let Some(request) = self.shown_request(step, *client)
         {
             *what = request.to_string();

@@ -9,6 +9,7 @@ mod lemmas;
 mod limits;
 mod numbers;
 mod proved;
+mod real_clusters;
 mod schedule;
 mod shortening;
 mod suite;

@@ -91,6 +91,7 @@ fn check_fact(cause: &Cause, fact: &Value) -> Checked {
         "precedes" => requests::precedes(run, fact),
         "failed" => requests::failed(run, fact),
         "refilling" => requests::refilling(run, fact),
+        "unconfirmed" => requests::unconfirmed(run, fact),
         "shortage" => {
             let down = cause.facts().iter().find_map(|it| run.node_set(&it["down"]).ok());
             requests::shortage(run, fact, &down.unwrap_or_default())

@@ -212,6 +212,12 @@ pub(super) fn refilling(run: &Run, fact: &Value) -> Checked {
     Ok(())
 }
 
+pub(super) fn unconfirmed(run: &Run, fact: &Value) -> Checked {
+    let waits = |node: &NodeId| run.trace.last().up(*node).is_some_and(|up| up.is_unconfirmed());
+    ensure!(run.node_set(&fact["nodes"])?.iter().all(waits), "a node is confirmed");
+    Ok(())
+}
+
 /// Checks the fact that too few of a key's owners are up for a request to succeed. `down` lists
 /// nodes that also count as down: the check of availability takes them down after the run's last
 /// step.

@@ -5,7 +5,7 @@ use super::random;
 use dynamo_models::check::{Method, Strategy, Verdict, decide};
 use dynamo_models::cluster_model::hashed::long_fingerprint;
 use dynamo_models::cluster_model::{Abstraction, Action, ClusterModel, client_of, request_id};
-use dynamo_models::scenario::{Property, Scenario, Sought, Switch};
+use dynamo_models::scenario::{ClientOutcome, Property, Scenario, Sought, Switch};
 use dynamo_models::search::{Exhaust as _, Limits};
 use dynamo_protocol::door::Effect;
 use dynamo_protocol::message::Answer;
@@ -187,4 +187,35 @@ fn the_abstraction_keeps_after() {
         by_abstraction += usize::from(method == Some(Method::Abstraction));
     }
     assert!(by_abstraction > 0);
+}
+
+/// Tests the argument in `abstraction/clients.rs`, and that for messages which outlive a timeout.
+#[test]
+fn the_abstraction_has_each_outcome_with_late_puts_and_late_messages() {
+    let cluster = "nodes = 2, n = 2, r = 1, w = 2, quorum = 'strict', anti-entropy = 'off', read-repair = 'off'";
+    let kinds = ["partitions", "one-way-partitions", "crashes", "full-disks", "drops", "timeouts"];
+    for kind in kinds {
+        let rest = format!("faults.{kind} = 1");
+        let mut scenario = crate::scenario(cluster, "put k@0, get k@0, get k@0", &rest);
+        let punctual = plain(&scenario).expect("it is small");
+        scenario.faults.doubtful_puts_are_late = true;
+        let all = plain(&scenario).expect("it is small");
+        assert!(all.len() > punctual.len(), "no put is late with {kind}");
+        all.iter().for_each(|line| assert_in_abstraction(&scenario, line));
+    }
+    let scenario = crate::scenario(cluster, "put k@0, get k@1, get k@1", "faults.partitions = 1");
+    assert_in_abstraction(&scenario, "c0.1 = timed-out, c0.2 = none, c0.3 = v1");
+}
+
+fn assert_in_abstraction(scenario: &Scenario, line: &str) {
+    let mut scenario = scenario.clone();
+    scenario.set_outcomes([(ClientOutcome::parse(line, &scenario).unwrap(), true)]);
+    let model = ClusterModel::new(&scenario.seeking(Sought::Line(0))).unwrap().with_history();
+    let (asked, limits) = ([Property::Linearizable], Limits::default());
+    let done = Abstraction::of(&model).unwrap().in_memory(&asked, false, limits, &mut |_| true);
+    assert!(
+        !done.refuted.is_empty(),
+        "the abstraction lacks {line}: {:?}",
+        model.scenario().faults
+    );
 }

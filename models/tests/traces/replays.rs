@@ -151,3 +151,14 @@ fn what_is_no_trace_is_not_read() {
     let extra = stale().to_json().replacen("\"format\"", "\"more\": 1, \"format\"", 1);
     assert!(TraceFile::from_json(&extra).is_err());
 }
+
+/// Release 0.2.0 has saved this run. Its `delete` reads nothing, and its second put follows a get
+/// that has failed.
+#[test]
+fn a_trace_of_format_2_keeps_the_meaning_of_its_scenario() {
+    let file = TraceFile::from_json(include_str!("golden/format-2.json")).unwrap();
+    let trace = replay_on_core(&file).unwrap_or_else(|mismatch| panic!("{mismatch}"));
+    let answers = trace.outcome().to_string();
+    assert!(answers.ends_with("c0.3 = failed, c0.4 = stored, c0.5 = v1|v3|deleted"), "{answers}");
+    assert_eq!(again(&trace).steps.len(), trace.steps.len());
+}

@@ -114,7 +114,9 @@ impl Report {
             text += &format!(", {clause}");
         }
         if self.omits_writes {
-            text += &format!(", no write after a failed get ({WRITE_AFTER_FAILED_GET} = \"on\" sends it)");
+            text += &format!(
+                ", no write after a failed get ({WRITE_AFTER_FAILED_GET} = \"on\" sends it)"
+            );
         }
         if has_properties && !is_brief {
             text += self.model.leaves_out();

@@ -115,7 +115,8 @@ impl Task {
         // disk, and only in the first placement of the keys.
         let scenario = self.model.scenario();
         let may_wait = Gap::Confirmation.applies(scenario);
-        let needs_disk_check = (may_wait || Gap::DiskCheck.applies(scenario)) && !self.is_later_placement;
+        let needs_disk_check =
+            (may_wait || Gap::DiskCheck.applies(scenario)) && !self.is_later_placement;
         if self.covers_heartbeats(goal) && !needs_disk_check {
             return false;
         }

@@ -66,7 +66,8 @@ impl PlacedModels {
                 ..model.scenario().clone()
             };
             // With dotted versions, a lemma needs no search with late puts (`variations.rs`).
-            scenario.faults.doubtful_puts_are_late &= scenario.cluster.versioning != Versioning::Dotted;
+            scenario.faults.doubtful_puts_are_late &=
+                scenario.cluster.versioning != Versioning::Dotted;
             models.push(model_like(model, &scenario)?.up_to_symmetry());
         }
         Ok(PlacedModels { models, missed: self.missed })

@@ -30,6 +30,7 @@ fn of_fact(fact: &mut Fact) -> Vec<&mut NodeId> {
     match fact {
         F::Skew { nodes } | F::Down { nodes } | F::Uncounted { nodes, .. } => Vec::from_iter(nodes),
         F::Shortage { owners, .. } => Vec::from_iter(owners),
+        F::Unconfirmed { nodes } => Vec::from_iter(nodes),
         F::StampedLate { node, .. } | F::Refilled { node, .. } | F::Refilling { node, .. } => {
             vec![node]
         }

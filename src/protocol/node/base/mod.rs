@@ -89,7 +89,18 @@ impl<S: Store> Base<S> {
         };
         let rings = Rings::new(&config, id, known);
         let (silent, effects) = Default::default();
-        Base { config, id, incarnation, suspects, silent, sweep, rings, is_unconfirmed, effects, store }
+        Base {
+            config,
+            id,
+            incarnation,
+            suspects,
+            silent,
+            sweep,
+            rings,
+            is_unconfirmed,
+            effects,
+            store,
+        }
     }
 }
 

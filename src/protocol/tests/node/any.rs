@@ -277,6 +277,7 @@ pub(crate) fn input() -> BoxedStrategy<Input> {
             latest: ClientId(id),
         }),
         1 => request().prop_map(Input::Overload),
+        1 => (0..5_u64).prop_map(|id| Input::Silent(NodeId(id))),
     ]
     .boxed()
 }

@@ -26,6 +26,7 @@ mod reaped;
 mod refill;
 mod resize;
 mod rollback;
+mod silent;
 mod sloppy;
 mod splits;
 mod start;

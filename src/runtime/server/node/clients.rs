@@ -93,7 +93,8 @@ impl Server {
         let is_cut_off = self.is_ignored() && self.takes_requests() && !self.node.is_pending(id);
         if is_cut_off && !is_put {
             self.endpoint.counters.count("refused-cut-off");
-            return self.reply(id, Answer::QuorumUnavailable { got: 0, need: self.node.settings().r });
+            return self
+                .reply(id, Answer::QuorumUnavailable { got: 0, need: self.node.settings().r });
         }
         let input = if is_cut_off {
             self.endpoint.counters.count("refused-cut-off");

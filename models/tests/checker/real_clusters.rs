@@ -1,0 +1,171 @@
+//! Tests that verdicts are true of the shipped client and nodes. Each test asks about something that
+//! a real cluster does, next to a similar question whose answer is the opposite.
+
+use crate::scenario;
+use dynamo_models::check::{Check, Report, Status, Variation};
+use dynamo_models::search::Limits;
+use dynamo_models::trace::{TraceFile, replay_on_core};
+
+const STRICT: &str = "nodes = 3, n = 3, r = 2, w = 2, quorum = 'strict', anti-entropy = 'off'";
+const PAIR: &str =
+    "nodes = 2, n = 2, r = 1, w = 2, quorum = 'strict', anti-entropy = 'off', read-repair = 'off'";
+
+/// Checks a scenario with one question. A run that answers it must replay from its file.
+fn checked(cluster: &str, clients: &str, rest: &str) -> Report {
+    let report = Check::new(&scenario(cluster, clients, rest)).run().unwrap();
+    if let Some(run) = &report.conclusions()[0].run {
+        let replayed = replay_on_core(&TraceFile::of(run)).unwrap();
+        assert_eq!(replayed.steps.len(), run.steps.len());
+    }
+    report
+}
+
+/// Whether the answers `line` can happen. `rest` has the faults.
+fn is_possible(cluster: &str, clients: &str, rest: &str, line: &str) -> bool {
+    let report = checked(cluster, clients, &format!("{rest}\noutcomes.'{line}' = '?'"));
+    let status = report.outcomes()[0].status;
+    assert_ne!(status, Status::Inconclusive);
+    status == Status::Reached
+}
+
+#[test]
+fn a_delete_reads_first_and_a_blind_delete_does_not() {
+    for (delete, removes) in [("delete", true), ("delete-blind", false)] {
+        let clients = format!("put k@0, {delete} k@0, get k@0");
+        assert_eq!(is_possible(STRICT, &clients, "", "c0.3 = none"), removes, "{delete}");
+        assert_eq!(is_possible(STRICT, &clients, "", "c0.3 has v1"), !removes, "{delete}");
+    }
+}
+
+#[test]
+fn a_client_sends_no_write_after_a_failed_get_and_the_verdict_says_so() {
+    let (clients, line) = ("get k@0, put k@1", "c0.1 = failed, c0.2 = stored");
+    assert!(!is_possible(STRICT, clients, "faults.crashes = 1", line));
+    assert!(is_possible(
+        STRICT,
+        clients,
+        "write-after-failed-get = 'on'\nfaults.crashes = 1",
+        line
+    ));
+    for (faults, omits) in [("crashes = 1", true), ("duplicates = 1", false)] {
+        let rest = format!("faults.{faults}\nexpect.no-lost-write = 'holds'");
+        let words = checked(STRICT, clients, &rest).to_string();
+        assert_eq!(words.contains("write-after-failed-get"), omits, "{words}");
+    }
+}
+
+#[test]
+fn a_request_to_a_dead_node_fails_although_others_run() {
+    assert!(is_possible(STRICT, "get k@0", "faults.crashes = 1", "c0.1 = unanswered"));
+    assert!(!is_possible(STRICT, "get k", "faults.crashes = 1", "c0.1 = unanswered"));
+}
+
+#[test]
+fn a_restarted_node_can_time_out_the_put_that_its_crash_has_interrupted() {
+    let (cluster, line) = ("nodes = 2, n = 2, r = 1, w = 1", "c0.1 = timed-out, c0.2 = v1");
+    assert!(is_possible(cluster, "put k@0, get k@0", "faults.crashes = 1", line));
+    let for_ever = "faults = { crashes = 1, lasting = 'on' }\nsearch.keys = 'pinned'";
+    assert!(!is_possible(cluster, "put k@0, get k@0", for_ever, line));
+}
+
+/// The node loses its disk between the two puts, and forgets the session of the first.
+#[test]
+fn the_order_of_the_clients_in_the_file_changes_no_verdict() {
+    let (cluster, faults) = ("nodes = 1, n = 1, r = 1, w = 1", "faults.disk-losses = 1");
+    for (clients, first, second) in [
+        ("put a@0; put b@0 after c0.1, get a@0", 0, 1),
+        ("put b@0 after c1.1, get a@0; put a@0", 1, 0),
+        ("put a@0; put b@0, get a@0", 0, 1),
+    ] {
+        let line = format!("c{first}.1 = stored, c{second}.1 = stored, c{second}.2 = none");
+        assert!(is_possible(cluster, clients, faults, &line), "{clients}");
+    }
+    let line = "c0.1 = stored, c0.2 = none, c0.3 = stored";
+    assert!(is_possible(cluster, "put a@0, get a@0, put b@0", faults, line));
+}
+
+#[test]
+fn only_missed_heartbeats_make_a_node_refuse_a_put() {
+    for faults in ["partitions = 1", "crashes = 1", "one-way-partitions = 1"] {
+        assert!(is_possible(PAIR, "put k@0", &format!("faults.{faults}"), "c0.1 = refused"));
+    }
+    assert!(!is_possible(PAIR, "put k@0, put k@0", "faults.timeouts = 2", "c0.2 = refused"));
+    assert!(!is_possible(PAIR, "put k@0", "faults.down = [1]", "c0.1 = timed-out"));
+}
+
+#[test]
+fn a_node_with_a_new_disk_refuses_until_its_layout_is_confirmed() {
+    let rest = "f = 0\nexpect.available-writes = '?'\nfaults.disk-losses";
+    let one = checked(PAIR, "put k@0", &format!("{rest} = 1")).conclusions().remove(0);
+    assert_eq!(one.status, Status::Holds);
+    let both = checked(PAIR, "put k@0", &format!("{rest} = 2")).conclusions().remove(0);
+    assert_eq!(both.status, Status::Refuted);
+    assert!(both.cause().unwrap().contains("confirm the layout"), "{:?}", both.cause());
+}
+
+#[test]
+fn a_copy_can_arrive_after_the_partition_that_has_timed_out_its_put() {
+    let (clients, line) = ("put k@0, get k@1, get k@1", "c0.1 = timed-out, c0.2 = none, c0.3 = v1");
+    assert!(is_possible(PAIR, clients, "faults.partitions = 1", line));
+    assert!(!is_possible(PAIR, clients, "faults.drops = 1", line));
+}
+
+#[test]
+fn two_puts_with_w_1_overlap_unless_one_waits_for_the_other() {
+    let cluster = "nodes = 1, n = 1, r = 1, w = 1, versioning = 'last-writer-wins'";
+    for (second, status) in [("put k@0", Status::Refuted), ("put k@0 after c0.1", Status::Holds)] {
+        let clients = format!("put k@0, get k@0; {second}");
+        let report = checked(cluster, &clients, "expect.read-your-writes = '?'");
+        assert_eq!(report.conclusions()[0].status, status, "{second}");
+    }
+}
+
+const LATEST_WINS: &str = "nodes = 5, n = 3, r = 2, w = 2, versioning = 'last-writer-wins'";
+
+#[test]
+fn other_owners_and_skewed_clocks_combine() {
+    let asking = |rest: &str| {
+        let rest = format!("expect.read-your-writes = '?'\n{rest}");
+        checked(LATEST_WINS, "put k@3, put k@4, get k@3", &rest).conclusions().remove(0)
+    };
+    let cause = asking("").cause().expect("it is refuted");
+    assert!(cause.contains("keys = \"pinned\"") && cause.contains("skewed-clocks"), "{cause}");
+    assert_eq!(asking("search.keys = 'pinned'").status, Status::Holds);
+    assert_eq!(asking("faults.skewed-clocks = 'off'").status, Status::Holds);
+}
+
+#[test]
+fn other_owners_and_a_late_put_combine() {
+    let cluster = "nodes = 2, n = 1, r = 1, w = 1, quorum = 'strict', anti-entropy = 'off'";
+    let (clients, line) = ("put k@0, get k@0, get k@0", "c0.2 = none, c0.3 = v1");
+    assert!(is_possible(cluster, clients, "faults.drops = 1", line));
+    assert!(!is_possible(cluster, clients, "faults.drops = 1\nsearch.keys = 'pinned'", line));
+    assert!(!is_possible(cluster, clients, "faults = { drops = 1, late-puts = 'off' }", line));
+}
+
+#[test]
+fn a_late_put_makes_siblings_with_dotted_versions_too() {
+    let cluster = "nodes = 2, n = 2, r = 2, w = 2, quorum = 'strict', anti-entropy = 'off'";
+    let asking = |faults: &str| {
+        let rest = format!("faults = {{ {faults} }}\nexpect.no-siblings = '?'");
+        checked(cluster, "put k@0, get k@0, put k@0", &rest).conclusions().remove(0)
+    };
+    assert_eq!(asking("timeouts = 1").variation, Some(Variation::LatePut));
+    assert_eq!(asking("timeouts = 1, late-puts = 'off'").status, Status::Holds);
+}
+
+/// With each limit, the verdict is either the right one or open. Some limit lets only the main
+/// search end.
+#[test]
+fn a_limit_that_stops_the_search_with_variations_leaves_the_verdict_open() {
+    let rest = "expect.read-your-writes = '?'";
+    let asked = scenario(LATEST_WINS, "put k@3, put k@4, get k@3", rest);
+    let mut has_named_the_variations = false;
+    for states in (3..12).map(|power| Some(1 << power)) {
+        let report = Check::new(&asked).limits(Limits { states, ..Limits::default() }).run();
+        let conclusion = report.unwrap().conclusions().remove(0);
+        assert_ne!(conclusion.status, Status::Holds, "{states:?}");
+        has_named_the_variations |= conclusion.caveats().concat().contains("Only the search with");
+    }
+    assert!(has_named_the_variations);
+}
