@@ -38,7 +38,7 @@ impl Deployment {
         let Some(DeValue::Table(cluster)) = root.get_mut("cluster").map(Spanned::get_mut) else {
             return;
         };
-        let settings = if self.settings.is_some() { &SETTINGS[..] } else { &[] };
+        let settings = if self.settings.is_some() { SETTINGS } else { &[] };
         for key in settings.iter().map(|setting| setting.key).chain(["nodes", "weights", "zones"]) {
             cluster.remove(key);
         }

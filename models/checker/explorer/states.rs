@@ -130,7 +130,8 @@ impl<'a, M: Encodes> States<'a, M> {
         let numbers = NodeNumbers::of(cluster.scenario());
         for (node, host) in trace.last().nodes.iter().enumerate() {
             let name = numbers.name(node as u64);
-            text.extend(cluster.stage(node, host).map(|stage| format!("\n{name}: {stage}")));
+            let stage = cluster.stage(node, host).map(|stage| numbers.named(&stage));
+            text.extend(stage.map(|stage| format!("\n{name}: {stage}")));
         }
         // Add a fingerprint. The page treats states with equal text as the same state, but the text
         // above omits details in which states can differ.

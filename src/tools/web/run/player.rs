@@ -48,13 +48,13 @@ pub(super) fn player(world: &World, run: &Trace, query: &Query) -> Markup {
                             @let summary = fold.filter(|it| it.steps.end == number);
                             li data-step=(number) class=[step.action.is_fault().then_some("fault")] data-folded[fold.is_some()] {
                                 @if let Some(row) = summary {
-                                    p.fold { "Steps " (row.number()) ": " (row.text)
-                                        @for (line, _) in &row.events { br; (line) } }
+                                    p.fold { "Steps " (row.number()) ": " (run.model.labelled(&row.text))
+                                        @for (line, _) in &row.events { br; (run.model.labelled(line)) } }
                                 }
-                                button.jump type="button" { (sentence) }
+                                button.jump type="button" { (run.model.labelled(&sentence)) }
                                 (truth(run, number, step))
                                 (reached(run, number))
-                                @for (_, line) in run.marked_steps().filter(|it| it.0 + 1 == number) { p.small { (line) } }
+                                @for (_, line) in run.marked_steps().filter(|it| it.0 + 1 == number) { p.small { (run.model.labelled(line)) } }
                                 (nodes(run, run.before(number - 1), &step.after))
                                 (flying(run, number))
                             }
@@ -217,7 +217,7 @@ fn nodes(run: &Trace, before: &State, after: &State) -> Markup {
                 @let (old, copies) = (copies(old), copies(host));
                 div.node.down[is_down].changed[old != copies] {
                     dt { (numbers.name(number as u64)) @if is_down { " is down" } }
-                    @if let Some(stage) = run.model.stage(number, host) { dd.empty { (stage) } }
+                    @if let Some(stage) = run.model.stage(number, host) { dd.empty { (numbers.named(&stage)) } }
                     @if copies.is_empty() && old.is_empty() { dd.empty { "no copy" } }
                     @for copy in old.iter().filter(|copy| !copies.contains(copy)) { dd { del { (copy) } } }
                     @for copy in &copies {
