@@ -9,7 +9,8 @@ use dynamo_models::scenario::Scenario;
 const SCRIPTS: &str = "put get,get put,get put,put put|get put,get,get put,put,get put,put,get \
     put|put,get put|get,get put,get|get put,get|put put,get,put,get put,get,get,get \
     put,delete,get put,get,delete,get put|delete|get put,get,delete|get get,put|get,put \
-    put,get,put-blind,get put,get|put,get put|get,put,get put,get,put,get,put";
+    put,get,put-blind,get put,get|put,get put|get,put,get put,get,put,get,put \
+    put,delete-blind,get put,get,put,delete-blind,get";
 
 /// The levels and kinds of quorum of single requests. A `_` stands for `r` or `w`.
 const LEVELS: [&str; 8] =
@@ -85,6 +86,9 @@ impl Drawn {
             let is_pinned = draft.chance(if command.is_some() { 0.8 } else { 0.1 });
             let key = if is_pinned { format!("k~{}", 1 + draft.below(99)) } else { "k".into() };
             requests(draft, nodes, &key);
+        }
+        if draft.chance(0.2) {
+            draft.lines.push("write-after-failed-get = 'on'".into());
         }
         // With the default number of partitions, nodes spend most of a run on their start.
         draft.cluster.push("partitions=8".into());

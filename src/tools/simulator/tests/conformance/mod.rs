@@ -28,7 +28,7 @@ use draw::Drawn;
 use dynamo_allocator as _;
 use dynamo_models::check::{Check, Status};
 use dynamo_models::cluster_model::ClusterModel;
-use dynamo_models::scenario::{Ending, Op, Scenario, Versioning};
+use dynamo_models::scenario::{Ending, Scenario, Versioning};
 use dynamo_models::search::Limits;
 use run::Run;
 use std::cmp::Reverse;
@@ -36,11 +36,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZero;
 
 /// The seeds for which a verdict is known to be wrong. A listed seed that passes fails the test.
-const FAILING: &[u64] = &[
-    4, 5, 10, 12, 14, 15, 20, 23, 25, 28, 32, 35, 40, 42, 45, 50, 55, 57, 60, 65, 66, 70, 74, 76,
-    80, 81, 84, 85, 90, 91, 92, 95, 104, 105, 107, 110, 115, 120, 122, 125, 126, 128, 130, 133,
-    134, 135, 137,
-];
+const FAILING: &[u64] = &[];
 
 /// The number of seeds that `cargo test` tries, and that a thorough run tries.
 const QUICK_SEEDS: u64 = 140;
@@ -129,7 +125,7 @@ fn features(scenario: &Scenario, run: &Run) -> BTreeSet<String> {
         Versioning::LastWriterWins => "last-writer-wins",
     }));
     for ((client, index), ending) in &run.endings {
-        let is_delete = scenario.clients[*client][*index].op == Op::Delete;
+        let is_delete = scenario.clients[*client][*index].op.is_delete();
         names.insert(match ending {
             Ending::Stored if is_delete => "delete".into(),
             Ending::Values(values, has_tombstone) if values.len() > 1 || *has_tombstone => {

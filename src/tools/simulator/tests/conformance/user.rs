@@ -30,6 +30,7 @@ pub(crate) struct User {
     has_just_read: bool,
     /// Whether the last step `get` has failed.
     has_failed_get: bool,
+    writes_after_failed_get: bool,
 }
 
 impl User {
@@ -44,6 +45,7 @@ impl User {
             known: Known::default(),
             has_just_read: false,
             has_failed_get: false,
+            writes_after_failed_get: scenario.writes_after_failed_get,
         }
     }
 
@@ -56,7 +58,9 @@ impl User {
         self.known.acknowledged = history.acknowledged();
         match self.step().op {
             Op::Get => Next::Call(Method::Get, self.level()),
-            Op::Put | Op::Delete if self.has_failed_get => Next::End(Ending::Refused),
+            Op::Put | Op::Delete if self.has_failed_get && !self.writes_after_failed_get => {
+                Next::End(Ending::Refused)
+            }
             Op::Delete if !self.has_just_read => Next::Call(Method::Get, Level::default()),
             _ => self.send_write(history),
         }
@@ -72,7 +76,7 @@ impl User {
             _ => (self.context.clone(), self.known.read),
         };
         history.call(self.write, read);
-        let method = if self.step().op == Op::Delete {
+        let method = if self.step().op.is_delete() {
             Method::Delete(context.unwrap_or(self.empty_context.clone()))
         } else {
             self.has_just_read = false;
