@@ -196,7 +196,7 @@ fn a_line_asks_for_a_sibling_for_another_answer_or_for_a_kind_of_failure() {
         ("c0.3 != not found, c0.3 != failed", true),
     ] {
         assert_eq!(
-            is_possible(BOTH, "put k@n0,delete k,get k", "", outcome),
+            is_possible(BOTH, "put k@n0,delete-blind k,get k", "", outcome),
             expected,
             "{outcome}"
         );
@@ -233,7 +233,7 @@ fn a_never_says_why_it_may_mislead() {
     ] {
         let path = crate::support::file(
             "never.toml",
-            &parse(BOTH, "put k,delete k,get k", rest).unwrap().to_toml(),
+            &parse(BOTH, "put k,delete-blind k,get k", rest).unwrap().to_toml(),
         );
         let said =
             crate::support::out(&crate::support::dynamo_with(&["check", path.to_str().unwrap()]));
@@ -281,9 +281,8 @@ fn a_fault_that_the_setup_has_ended_excuses_nothing() {
         |end| check(BOTH, "put k@0,put k@0", &(rest(end) + ";expect.no-false-failure = 'refuted'"));
     assert_eq!(asked(", 'recover 0'").outcome(), Outcome::AsExpected);
     assert!(asked("").why_empty(Property::NoFalseFailure).unwrap().contains("lasting fault"));
-    // The second put always times out. So it may also be late, and then it gets no answer.
-    let recovered = rest(", 'recover 0'");
-    let without_late_puts = recovered.replace("lasting", "late-puts = 'off', lasting");
-    assert!(!is_possible(BOTH, "put k@0,put k@0", &without_late_puts, "c0.2 != timed-out"));
-    assert!(is_possible(BOTH, "put k@0,put k@0", &recovered, "c0.2 = unanswered"));
+    // The second put times out, unless its client begins a new session.
+    for line in ["c0.2 = timed-out", "c0.2 = stored"] {
+        assert!(is_possible(BOTH, "put k@0,put k@0", &rest(", 'recover 0'"), line), "{line}");
+    }
 }

@@ -185,7 +185,8 @@ fn the_actors_can_be_explored() {
 /// new session, which the protocol calls c16. The label must still be c0.
 #[test]
 fn a_request_has_the_name_of_its_client() {
-    let deletes = STALE.replace("w = 1", "w = 2").replace("put k@0", "put k@0\", \"delete k@0");
+    let deletes =
+        STALE.replace("w = 1", "w = 2").replace("put k@0", "put k@0\", \"delete-blind k@0");
     let deletes = deletes.replace("[expect]", "[faults]\ntimeouts = 1\n[expect]");
     for encoding in ["cluster", "actor"] {
         let arguments = format!("--encoding {encoding} --property no-lost-write");

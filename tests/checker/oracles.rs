@@ -269,16 +269,19 @@ impl HistoryFeed {
     ) -> Vec<Property> {
         let (plan, mut wrong) = (run.model.plan(), Vec::new());
         let (old, new) = (&before.run.clients[client], &after.run.clients[client]);
-        if new.done > old.done {
-            let step = usize::from(old.done);
-            let waited = old.waiting.as_ref().map(|waiting| usize::from(waiting.key));
-            let asked = || asks(&run.model, before, action).map(|(_, key)| key);
-            let key = waited.or_else(asked).expect("who is answered has asked");
-            let phase =
-                phases.run.ghost.history.as_ref().expect("phases")[plan.operation(client, step)];
+        let waited = old.waiting.as_ref().map(|waiting| usize::from(waiting.key));
+        let asked = asks(&run.model, before, action).filter(|(asker, _)| *asker == client);
+        if let Some(key) = waited.or(asked.map(|(_, key)| key))
+            && new.waiting.is_none()
+        {
+            let (step, reads_first) =
+                (usize::from(old.done), run.model.reads_first(&before.run, client));
+            let read_of_delete = plan.read_of_delete(client, step).filter(|_| reads_first);
+            let operation = read_of_delete.unwrap_or(plan.operation(client, step));
+            let phase = phases.run.ghost.history.as_ref().expect("phases")[operation];
             let writes = |puts| self.names(puts);
             let session = &self.clients[client];
-            match (phase.phase, plan.put(client, step)) {
+            match (phase.phase, run.model.current_put(&before.run, client)) {
                 (Phase::Returned(puts), None) => {
                     let (returned, history) = (writes(puts), &self.history);
                     let none = Vec::new();
@@ -301,7 +304,10 @@ impl HistoryFeed {
                         ),
                     ];
                     wrong.extend(judged.iter().filter(|(_, holds)| !holds).map(|(what, _)| *what));
-                    self.clients[client].read.insert(key, returned);
+                    // A delete ends at once if it does not accept its read.
+                    if !reads_first || new.done == old.done {
+                        self.clients[client].read.insert(key, returned);
+                    }
                 }
                 (Phase::Stored, Some(put)) => {
                     let write = self.writes[&put];

@@ -148,22 +148,20 @@ fn a_word_with_another_meaning_gets_a_remark() {
 }
 
 #[test]
-fn a_never_says_if_it_may_need_an_old_session() {
-    for (durability, fault, is_said) in [
+fn a_put_times_out_after_a_restart_only_if_its_node_has_forgotten_the_session() {
+    for (durability, fault, has_forgotten) in [
         ("buffered", "'crash 0', 'recover 0'", true),
         ("durable", "'lose-disk 0', 'recover 0'", true),
         ("durable", "'crash 0', 'recover 0'", false),
         ("buffered", "'crash 1', 'recover 1'", false),
     ] {
-        let never = if is_said { "stored" } else { "refused" };
         let budget = if fault.contains("crash") { "crashes" } else { "disk-losses" };
-        let rest = format!(
-            "setup = ['call 0', {fault}];faults.{budget} = 1;outcomes.'c0.2 = {never}' = 'never'"
-        );
-        let report =
-            check(&format!("{THREE}, durability = '{durability}'"), "put k@0,put k@0", &rest);
-        assert_eq!(report.outcome(), Outcome::AsExpected);
-        assert_eq!(remarks(&report.conclusions()).concat().contains("session"), is_said, "{fault}");
+        let rest =
+            format!("setup = ['call 0', {fault}];faults.{budget} = 1;search.keys = 'pinned'");
+        let cluster = format!("{THREE}, durability = '{durability}'");
+        let may_end = |line| is_possible(&cluster, "put k@0,put k@0", &rest, line);
+        assert_eq!(may_end("c0.2 = timed-out"), has_forgotten, "{durability}: {fault}");
+        assert!(may_end("c0.2 = stored"), "{durability}: {fault}");
     }
 }
 
@@ -252,7 +250,7 @@ fn the_cause_is_that_of_the_run() {
             "put k@2",
             "faults.down = [0, 1]",
             "c0.1 = failed",
-            "n0 and n1 were down. The put c0.1 needed 2 replicas, and gave up with only n2.",
+            "n0 and n1 were down. n2 refused the put c0.1: too many replicas had missed their heartbeats.",
         ),
         (
             "nodes = 1, n = 1, r = 1, w = 1, durability = 'buffered'",

@@ -25,7 +25,7 @@ fn text(bytes: &[u8]) -> &str {
 fn every_format_is_printed() {
     let beginnings = [
         ("text", "Reads of one replica go backwards\n"),
-        ("json", "{\n  \"format\": 2,"),
+        ("json", "{\n  \"format\": 3,"),
         ("mermaid", "sequenceDiagram\n"),
         ("svg", "<svg "),
         ("shiviz", "c0 asks n0: put k=v1 blind\nc0 {\"c0\":1}\n"),

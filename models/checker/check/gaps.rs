@@ -12,8 +12,8 @@ use crate::cluster_model::Class;
 use crate::scenario::{Fault, FaultCounts, Faults, Scenario};
 use std::collections::BTreeSet;
 
-/// One known difference between real nodes and the model. `src/tools/simulator/tests/conformance/` and
-/// `models/tests/cluster_model/inputs.rs` look for differences that this list lacks.
+/// One known difference between real nodes and the model. `models/tests/cluster_model/inputs.rs`
+/// looks for inputs that this list lacks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Gap {

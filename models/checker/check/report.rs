@@ -296,6 +296,7 @@ impl Report {
     /// Returns the limit that stopped a search early, as a phrase such as `the limit of time`.
     pub fn limited_by(&self) -> Option<&'static str> {
         self.limit_in(&self.space)
+            .or_else(|| self.findings.iter().find_map(|finding| finding.limit))
     }
 
     pub(crate) fn limit_in(&self, space: &SearchSpace) -> Option<&'static str> {

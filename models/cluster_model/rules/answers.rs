@@ -151,9 +151,15 @@ impl ClusterModel {
         let mut unanswered = ClientOutcome::default();
         let request = (client, state.run.clients[client].done.into());
         unanswered.endings.insert(request, Ending::Unanswered);
-        let is_told = self.current_put(&state.run, client).is_some()
-            && !self.stays_down(node)
-            && sought_line(self.scenario()).is_some_and(|line| contradicts(&unanswered, line));
+        let may_be_told = self.current_put(&state.run, client).is_some() && !self.stays_down(node);
+        let is_needed =
+            sought_line(self.scenario()).is_some_and(|line| contradicts(&unanswered, line));
+        // A running node answers at once if a new put has its old alias (`sessions.rs`). In the
+        // abstraction, a running node may also stand for one that is down.
+        let is_new = state.run.clients[client].waiting.is_none();
+        let has_old_alias = is_new && state.up(node).is_some() && !self.doubts_every_put;
+        let is_told = may_be_told && (is_needed || has_old_alias);
+        state.run.clients[client].stale_aliases &= !(u8::from(is_told) << node.0);
         let failure = if is_told { Failure::TimedOut } else { Failure::Unanswered };
         let ends_session = true;
         self.end_step(&mut state.run, client, Some(failure), ends_session);
@@ -189,7 +195,7 @@ impl ClusterModel {
             script.begin_session();
         }
         if !self.plan().writes_later(client, next) {
-            script.unforgotten_session = 0;
+            (script.unforgotten_session, script.stale_aliases) = (0, 0);
         }
     }
 

@@ -9,6 +9,10 @@
 //! A client begins a new session after a request has ended in doubt. It may also do so before any
 //! put, as `dynamo put` does. That matters only if a node has forgotten the old session, so only
 //! then does the model offer [`Action::NewSession`](crate::state::Action::NewSession).
+//!
+//! A client also addresses each put to an *alias* of the node, which a crash changes. The first put
+//! after the restart may thus end as `timed-out`, without any effect. No property can tell that from
+//! a put to the dead node, so the model has it only if the scenario asks about outcomes.
 
 use super::ClusterModel;
 use crate::state::plan::{first_session_above, request_id};
@@ -32,6 +36,20 @@ impl Client {
 }
 
 impl ClusterModel {
+    /// Notes which clients may know an old alias of `node`, which has just restarted.
+    pub(super) fn note_stale_aliases(&self, state: &mut State, node: NodeId) {
+        if self.scenario().outcomes.is_empty() && !self.seeks_outcome() {
+            return;
+        }
+        for client in 0..self.plan().clients() {
+            let done = usize::from(state.run.clients[client].done);
+            let has_written = (0..done).any(|step| self.plan().put(client, step).is_some());
+            if has_written && self.plan().writes_later(client, done) {
+                state.run.clients[client].stale_aliases |= 1 << node.0;
+            }
+        }
+    }
+
     /// Tells the clients which sessions `node` has forgotten at its restart. A client whose session
     /// is still unused gets a higher id for it, because that session has not begun yet.
     pub(super) fn note_forgotten_sessions(&self, state: &mut State, node: NodeId) {

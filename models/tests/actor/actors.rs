@@ -30,9 +30,10 @@ fn as_actors(scenario: &Scenario) -> Report {
 fn the_actors_take_the_steps_of_the_cluster_model() {
     let (mut random, mut kinds) = (Xoshiro256PlusPlus::seed_from_u64(0), BTreeSet::new());
     for (name, scenario) in crate::SUITE.clone() {
-        let cluster = ClusterModel::new(&scenario).unwrap();
-        let actors = ActorCluster::new(cluster.clone());
-        for _ in 0..if is_thorough() { 8 } else { 3 } {
+        let plain = ClusterModel::new(&scenario).unwrap();
+        for run in 0..if is_thorough() { 9 } else { 4 } {
+            let cluster = if run == 0 { plain.clone().with_late_puts() } else { plain.clone() };
+            let actors = ActorCluster::new(cluster.clone());
             let (mut ours, mut theirs) = (cluster.initial(), search::Space::initial(&actors));
             for _ in 0..60 {
                 assert!(ours == *theirs.cluster(), "{name}:\n{ours:?}\n{theirs:?}");
@@ -251,7 +252,7 @@ fn own_properties_get_each_status() {
     let expected = [
         "one hint at most: holds",
         "all are up: refuted after 1 action",
-        "two answers: reached after 5 actions",
+        "two answers: reached after 4 actions",
         "a copy on the fallback: unreachable",
     ];
     assert_eq!(

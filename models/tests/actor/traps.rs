@@ -96,7 +96,8 @@ fn a_step_that_is_idle_at_first_is_tried_again_at_a_later_time() {
 #[test]
 fn a_late_answer_can_count_for_the_next_get() {
     let cluster = "nodes = 2, n = 2, r = 2, w = 1, anti-entropy = 'off'";
-    let rest = "faults = { timeouts = 1 }\nexpect = { regular = '?' }";
+    let rest =
+        "write-after-failed-get = 'on'\nfaults = { timeouts = 1 }\nexpect = { regular = '?' }";
     let takes_any_copy = |node: &mut Node<Disk>, mut input: Input| {
         if let Input::Peer { message: Message::AnyLayout(AnyLayout::Copy { id, .. }), .. } =
             &mut input

@@ -37,6 +37,7 @@ const NEVER_DRAWN: &[(&[&str], &str)] = &[
     (&["reaches", "outcomes"], "only an author knows what to expect"),
     (&["policy"], "its other choices are bugs"),
     (&["expiry", "tombstones", "hints"], "real nodes have no expiry"),
+    (&["ring", "names", "ids", "lists", "omitted"], "it only selects among the placements"),
     (&["cart"], "a cart is a value, which nodes do not read"),
 ];
 

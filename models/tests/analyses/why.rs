@@ -196,8 +196,12 @@ fn a_neighbour_is_refuted_although_its_full_model_exceeds_the_limit() {
 fn a_neighbour_is_decided_if_its_full_model_needs_most_of_the_states() {
     let cluster = "nodes=3, n=3, r=1, w=1, quorum='strict', anti-entropy='off', \
         read-repair='off', reap=true";
-    let asked = scenario(cluster, "put k@0, get k@1", "faults.crashes = 1\nexpect.regular = '?'");
-    assert!(found(&reasons(&asked, Some(1_300)), "r=3").run.is_none());
+    let asked = scenario(
+        cluster,
+        "put k@0, get k@1",
+        "faults.crashes = 1\nexpect.regular = '?'\nsearch.keys = 'pinned'",
+    );
+    assert!(found(&reasons(&asked, Some(1_370)), "r=3").run.is_none());
 }
 
 #[test]

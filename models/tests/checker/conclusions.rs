@@ -4,7 +4,7 @@
 use crate::analyses::verdicts::scenario;
 use dynamo_models::check::Finder;
 use dynamo_models::check::Variation::{OtherOwners, SkewedClocks};
-use dynamo_models::check::{Check, Gap, Status};
+use dynamo_models::check::{Check, Gap, Outcome, Status};
 use dynamo_models::cluster_model::placements::Placements;
 use dynamo_models::cluster_model::{ClusterModel, Disk};
 use dynamo_models::scenario::{Mechanism, Property, Scenario};
@@ -65,13 +65,12 @@ fn a_past_that_rules_out_other_owners_keeps_the_caveat() {
 }
 
 #[test]
-fn other_owners_that_a_limit_has_cut_short_keep_the_caveat() {
+fn a_verdict_is_open_if_the_search_with_other_owners_is_interrupted() {
     let asked = scenario("", "nodes=3 n=2 r=1 w=2", "put k@0", "[expect] no-lost-write='holds'");
     let whole = Check::new(&asked).run().unwrap();
     assert!(whole.conclusions()[0].placement.is_none());
     let report = Check::new(&asked).progress(|now| now.unique <= whole.unique()).run().unwrap();
-    assert_eq!(report.why_empty(Property::NoLostWrite), None);
-    assert!(report.conclusions()[0].placement.is_some());
+    assert_eq!(report.outcome(), Outcome::Inconclusive);
 }
 
 #[test]
@@ -140,7 +139,7 @@ fn a_continuation_keeps_its_past_and_names_its_bound() {
         said,
         ["c0.1 = none: never with up to 1 delay from here", "c0.1 = v1: possible after 2 actions"]
     );
-    assert_eq!(finder.conclusions()[0].outcome, dynamo_models::check::Outcome::AsExpected);
+    assert_eq!(finder.conclusions()[0].outcome, Outcome::AsExpected);
 }
 
 fn has_two_copies(state: &Snapshot<'_>) -> bool {
@@ -212,7 +211,7 @@ fn an_abstraction_that_a_limit_has_stopped_clears_nothing() {
     let report = Check::new(&asked).limits(limits).run().unwrap();
     let searches = report.searches();
     assert!(searches.iter().any(|it| it.kind == "coarse"), "{searches:?}");
-    assert_eq!(report.outcome(), dynamo_models::check::Outcome::Inconclusive);
+    assert_eq!(report.outcome(), Outcome::Inconclusive);
 }
 
 #[test]

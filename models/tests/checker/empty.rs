@@ -30,7 +30,7 @@ fn a_holds_without_a_witness_is_empty() {
         ),
         (
             "no-resurrection",
-            &["get a@0", "put a@0", "delete a@0"],
+            &["get a@0", "put a@0", "delete-blind a@0"],
             "no acknowledged write deletes or replaces a value",
         ),
         ("no-lost-write", &["get a"], "no write is acknowledged"),

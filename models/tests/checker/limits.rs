@@ -152,7 +152,9 @@ fn fallback(rest: &str) -> Scenario {
     scenario(
         cluster,
         "put k, get k",
-        &format!("past.writes = ['v1 on 0 1']\nfaults.crashes = 1\n{expect}\n{rest}"),
+        &format!(
+            "past.writes = ['v1 on 0 1']\nfaults.crashes = 1\nsearch.keys = 'pinned'\n{expect}\n{rest}"
+        ),
     )
 }
 

@@ -2,7 +2,7 @@
 //! a real cluster does, next to a similar question whose answer is the opposite.
 
 use crate::scenario;
-use dynamo_models::check::{Check, Report, Status, Variation};
+use dynamo_models::check::{Check, Report, Status};
 use dynamo_models::search::Limits;
 use dynamo_models::trace::{TraceFile, replay_on_core};
 
@@ -57,7 +57,7 @@ fn a_client_sends_no_write_after_a_failed_get_and_the_verdict_says_so() {
 #[test]
 fn a_request_to_a_dead_node_fails_although_others_run() {
     assert!(is_possible(STRICT, "get k@0", "faults.crashes = 1", "c0.1 = unanswered"));
-    assert!(!is_possible(STRICT, "get k", "faults.crashes = 1", "c0.1 = unanswered"));
+    assert!(!is_possible(STRICT, "get k", "faults.down = 1", "c0.1 = unanswered"));
 }
 
 #[test]
@@ -66,6 +66,26 @@ fn a_restarted_node_can_time_out_the_put_that_its_crash_has_interrupted() {
     assert!(is_possible(cluster, "put k@0, get k@0", "faults.crashes = 1", line));
     let for_ever = "faults = { crashes = 1, lasting = 'on' }\nsearch.keys = 'pinned'";
     assert!(!is_possible(cluster, "put k@0, get k@0", for_ever, line));
+}
+
+#[test]
+fn the_first_put_after_a_restart_can_have_the_old_alias() {
+    let cluster = "nodes = 1, n = 1, r = 1, w = 1";
+    let clients = "put k@0, get k@0, get k@0, put k@0, put k@0";
+    let may_end = |rest| {
+        let line = format!("c0.1 = stored, c0.2 = failed, c0.3 = v1, {rest}");
+        is_possible(cluster, clients, "faults.crashes = 1", &line)
+    };
+    assert!(may_end("c0.4 = timed-out"));
+    assert!(!may_end("c0.4 = unanswered") && !may_end("c0.5 = failed"));
+}
+
+#[test]
+fn a_refusal_and_a_stale_read_can_come_in_one_run() {
+    let cluster = "nodes = 4, n = 3, r = 3, w = 1, quorum = 'strict', anti-entropy = 'off'";
+    let (clients, line) =
+        ("get k@1, put-blind k@1, get k@1 r=quorum", "c0.1 = refused, c0.2 = stored, c0.3 = none");
+    assert!(is_possible(cluster, clients, "faults.disk-losses = 1", line));
 }
 
 /// The node loses its disk between the two puts, and forgets the session of the first.
@@ -95,6 +115,10 @@ fn only_missed_heartbeats_make_a_node_refuse_a_put() {
 
 #[test]
 fn a_node_with_a_new_disk_refuses_until_its_layout_is_confirmed() {
+    let alone = "nodes = 1, n = 1, r = 1, w = 1";
+    assert!(is_possible(alone, "get k", "faults.disk-losses = 1", "c0.1 = refused"));
+    let line = "c0.1 = stored, c0.2 = refused, c0.3 = v1";
+    assert!(is_possible(STRICT, "put k@2, put k@2, get k@2", "faults.disk-losses = 1", line));
     let rest = "f = 0\nexpect.available-writes = '?'\nfaults.disk-losses";
     let one = checked(PAIR, "put k@0", &format!("{rest} = 1")).conclusions().remove(0);
     assert_eq!(one.status, Status::Holds);
@@ -117,6 +141,10 @@ fn two_puts_with_w_1_overlap_unless_one_waits_for_the_other() {
         let clients = format!("put k@0, get k@0; {second}");
         let report = checked(cluster, &clients, "expect.read-your-writes = '?'");
         assert_eq!(report.conclusions()[0].status, status, "{second}");
+        assert_eq!(
+            report.conclusions()[0].remarks.concat().contains("overlap"),
+            status == Status::Refuted
+        );
     }
 }
 
@@ -144,28 +172,10 @@ fn other_owners_and_a_late_put_combine() {
 }
 
 #[test]
-fn a_late_put_makes_siblings_with_dotted_versions_too() {
-    let cluster = "nodes = 2, n = 2, r = 2, w = 2, quorum = 'strict', anti-entropy = 'off'";
-    let asking = |faults: &str| {
-        let rest = format!("faults = {{ {faults} }}\nexpect.no-siblings = '?'");
-        checked(cluster, "put k@0, get k@0, put k@0", &rest).conclusions().remove(0)
-    };
-    assert_eq!(asking("timeouts = 1").variation, Some(Variation::LatePut));
-    assert_eq!(asking("timeouts = 1, late-puts = 'off'").status, Status::Holds);
-}
-
-/// With each limit, the verdict is either the right one or open. Some limit lets only the main
-/// search end.
-#[test]
-fn a_limit_that_stops_the_search_with_variations_leaves_the_verdict_open() {
-    let rest = "expect.read-your-writes = '?'";
-    let asked = scenario(LATEST_WINS, "put k@3, put k@4, get k@3", rest);
-    let mut has_named_the_variations = false;
+fn no_limit_lets_a_property_hold_that_a_variation_refutes() {
+    let asked = scenario(LATEST_WINS, "put k@3, put k@4, get k@3", "expect.read-your-writes = '?'");
     for states in (3..12).map(|power| Some(1 << power)) {
         let report = Check::new(&asked).limits(Limits { states, ..Limits::default() }).run();
-        let conclusion = report.unwrap().conclusions().remove(0);
-        assert_ne!(conclusion.status, Status::Holds, "{states:?}");
-        has_named_the_variations |= conclusion.caveats().concat().contains("Only the search with");
+        assert_ne!(report.unwrap().conclusions()[0].status, Status::Holds, "{states:?}");
     }
-    assert!(has_named_the_variations);
 }

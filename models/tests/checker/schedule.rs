@@ -230,17 +230,17 @@ fn the_last_put_refutes_what_the_whole_scenario_hides() {
 }
 
 #[test]
-fn the_search_for_other_owners_has_a_record_and_keeps_to_the_limit() {
+fn a_limit_that_stops_the_search_with_variations_leaves_the_verdict_open() {
     let cluster = "nodes = 4, n = 3, r = 2, w = 2, quorum = 'strict', anti-entropy = 'off'";
     let named = asking(scenario(cluster, "put k@0, get k@1, put k@2", ""), Property::Regular);
-    for (limit, fits) in [(600, false), (100_000, true)] {
+    for (limit, status) in [(600, Status::Inconclusive), (100_000, Status::Holds)] {
         let report = Check::new(&named).limits(up_to(limit)).run().unwrap();
-        assert!(
-            (1..limit).contains(&states_of(&report, &["other-owners"])),
-            "{:?}",
-            report.searches()
-        );
-        assert_eq!(report.conclusions()[0].placement.is_none(), fits);
+        let states = states_of(&report, &["variations"]);
+        assert!((1..2 * limit).contains(&states), "{:?}", report.searches());
+        let conclusion = report.conclusions().remove(0);
+        assert_eq!(conclusion.status, status);
+        let names_the_setting = conclusion.caveats().concat().contains("keys = \"pinned\"");
+        assert_eq!(names_the_setting, status == Status::Inconclusive, "{report}");
     }
 }
 
@@ -249,7 +249,7 @@ fn a_run_of_another_search_is_a_witness() {
     let cluster = "nodes = 3, n = 3, r = 1, w = 2, quorum = 'strict', read-repair = 'blocking', anti-entropy = 'off'";
     let why_empty = |other_line: &str| {
         let never = "'c0.1 = timed-out, c0.2 = v1, c0.3 = none' = 'never'";
-        let rest = format!("faults.crashes = 2\n[outcomes]\n{never}\n{other_line}");
+        let rest = format!("faults.one-way-partitions = 2\n[outcomes]\n{never}\n{other_line}");
         let report = Check::new(&scenario(cluster, "put k, get k, get k", &rest)).run().unwrap();
         report.conclusions().into_iter().find_map(|verdict| verdict.empty)
     };

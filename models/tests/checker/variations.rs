@@ -123,25 +123,29 @@ fn a_put_is_late_through_the_fault_that_the_rest_of_the_run_does_not_need() {
     }
 }
 
+/// With a node down, a put that needs all replicas is refused, so no such put is in doubt.
 #[test]
-fn a_put_may_be_late_with_each_choice_of_the_node_that_is_down() {
+fn a_put_is_not_late_through_a_node_that_all_know_to_be_down() {
     for contact in [1, 2] {
-        assert_eq!(with_a_late_put(3, "down = 1", (contact, "v1")), Status::Reached, "{contact}");
+        assert_eq!(with_a_late_put(3, "down = 1", (contact, "v1")), Status::Unreachable);
     }
 }
 
-/// The node that is down leaves the put in doubt, so the late put uses none of the budgets.
+/// The partition leaves the put in doubt, so the late put uses no further fault.
 #[test]
 fn a_late_put_frees_no_fault_of_the_total_for_other_uses() {
     let cluster = "nodes = 3, n = 3, r = 2, w = 3, quorum = 'strict', anti-entropy = 'off'";
     let asking = |total: u8, line: &str| {
-        let faults = format!("down = [2], timeouts = 1, drops = 1, total = {total}");
-        let rest = format!("faults = {{ {faults} }}\noutcomes.'{line}' = '?'");
+        let faults =
+            format!("partitions = 1, lasting = 'on', timeouts = 1, drops = 1, total = {total}");
+        let rest =
+            format!("setup = ['partition 2']\nfaults = {{ {faults} }}\noutcomes.'{line}' = '?'");
+        let rest = rest + "\nsearch.keys = 'pinned'";
         concluded(&scenario(cluster, "put k@0, get k@0, get k@0, get k@0", &rest)).0
     };
-    assert_eq!(asking(1, "c0.2 = failed, c0.3 = failed"), Status::Unreachable);
-    assert_eq!(asking(2, "c0.2 = failed, c0.3 = failed"), Status::Reached);
-    assert_eq!(asking(1, "c0.2 = failed, c0.3 = none, c0.4 = v1"), Status::Reached);
+    assert_eq!(asking(2, "c0.2 = failed, c0.3 = failed"), Status::Unreachable);
+    assert_eq!(asking(3, "c0.2 = failed, c0.3 = failed"), Status::Reached);
+    assert_eq!(asking(2, "c0.2 = failed, c0.3 = none, c0.4 = v1"), Status::Reached);
 }
 
 /// The verdict on an outcome that cannot happen unless a put is late.
@@ -149,7 +153,6 @@ fn a_late_put_frees_no_fault_of_the_total_for_other_uses() {
 enum Late {
     Possible,
     Never,
-    NotFullyChecked,
 }
 
 /// Checks `line` on two nodes that must both store each put. `rest` has the faults.
@@ -165,7 +168,8 @@ fn late(clients: &str, rest: &str, line: &str) -> Late {
         return Late::Possible;
     }
     assert_eq!(finding.status, Status::Unreachable, "{rest}");
-    if finding.assumptions().is_empty() { Late::Never } else { Late::NotFullyChecked }
+    assert_eq!(finding.assumptions(), [], "{rest}");
+    Late::Never
 }
 
 #[test]
@@ -177,11 +181,11 @@ fn two_puts_are_late_if_each_has_a_fault_that_leaves_it_in_doubt() {
         ("timeouts = 2, total = 8", Late::Possible),
         ("timeouts = 1, lost-answers = 1", Late::Possible),
         ("timeouts = 1, partitions = 1", Late::Possible),
-        ("down = [1], total = 7", Late::Possible),
+        ("down = [1], total = 7", Late::Never),
         ("timeouts = 1", Late::Never),
         ("lost-answers = 1", Late::Never),
         ("timeouts = 2, lost-answers = 1, total = 1", Late::Never),
-        ("partitions = 1", Late::NotFullyChecked),
+        ("partitions = 1", Late::Possible),
     ] {
         assert_eq!(late(clients, &format!("faults = {{ {faults} }}"), line), verdict, "{faults}");
     }
@@ -198,12 +202,12 @@ fn one_fault_does_not_make_two_puts_late_around_a_stored_one() {
 }
 
 #[test]
-fn a_verdict_names_late_puts_if_their_fault_could_fail_another_request_too() {
+fn one_fault_makes_a_put_late_and_fails_another_request_too() {
     let clients = "put k@0, get k@0 r=all, get k@0, get k@0";
     for faults in ["partitions = 1", "crashes = 1", "crashes = 1, lasting = 'on'"] {
         let rest = format!("faults = {{ {faults} }}");
         let needs_both = "c0.2 = failed, c0.3 = none, c0.4 = v1";
-        assert_eq!(late(clients, &rest, needs_both), Late::NotFullyChecked, "{faults}");
+        assert_eq!(late(clients, &rest, needs_both), Late::Possible, "{faults}");
     }
     let loses_a_value = "c0.3 = v1, c0.4 = none";
     assert_eq!(late(clients, "faults.full-disks = 1", loses_a_value), Late::Never);
@@ -222,7 +226,7 @@ fn a_put_is_late_beside_the_lost_answer_of_a_get() {
 #[test]
 fn a_put_is_late_after_a_setup_that_loses_an_answer() {
     let rest = "setup = ['lose-answer 0']\nfaults = { lost-answers = 1, timeouts = 1 }";
-    let verdict = late("get k@0, put k@0, get k@0, get k@0", rest, "c0.3 = none, c0.4 = v1");
+    let verdict = late("get k@0, put-blind k@0, get k@0, get k@0", rest, "c0.3 = none, c0.4 = v1");
     assert_eq!(verdict, Late::Possible);
 }
 

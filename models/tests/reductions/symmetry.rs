@@ -229,18 +229,23 @@ fn begin_in_order(state: &State, mut actions: Vec<Action>) -> Vec<Action> {
     actions
 }
 
+/// A node with a new disk refuses the sessions that began before its restart, whichever client has
+/// them. So clients that are alike stay interchangeable.
+#[test]
+fn the_order_of_clients_that_are_alike_does_not_matter_after_a_lost_disk() {
+    let lost = Faults::of([(Fault::DiskLoss, 1)]);
+    for clients in [ALIKE[1], ALIKE[5]] {
+        for whole in passes(&asked_by(clients, &clusters()[0], lost)) {
+            assert!(!is_too_bold(&whole, begin_in_order, |_| ()), "{clients:?}");
+        }
+    }
+}
+
 #[test]
 fn symmetry_that_is_not_there_is_caught() {
     let cluster = clusters()[0];
     let no = Faults::default();
-    let lost = Faults::of([(Fault::DiskLoss, 1)]);
-    let worlds: [(&[&[&str]], Faults); 5] = [
-        // After a disk loss, the order in which clients start matters. The restarted node refuses
-        // all session ids up to the highest one in use at its restart. So a client that starts
-        // later may be refused, unless it has the highest id.
-        (ALIKE[1], lost),
-        (ALIKE[3], lost),
-        (ALIKE[5], lost),
+    let worlds: [(&[&[&str]], Faults); 2] = [
         (&[&["get a@1", "get a@0"], &["put a@0"]], no),
         (&[&["get a@1", "put a@1"], &["put a@0", "get a@1"]], no),
     ];

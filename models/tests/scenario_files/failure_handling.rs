@@ -302,7 +302,10 @@ fn a_report_names_what_differs_from_the_defaults_and_what_is_excluded() {
     assert!(header.contains(cluster), "{header}");
     assert!(header.contains("client    c0: get k strict, put k@3 sloppy, delete k\n"), "{header}");
     let bounds = sloppy.bounds();
-    assert!(bounds.ends_with("at most one crash, one lost disk and one partition"), "{bounds}");
+    assert!(
+        bounds.contains("at most one crash, one lost disk and one partition, no write after"),
+        "{bounds}"
+    );
     assert_eq!(
         sloppy.excluded(),
         [

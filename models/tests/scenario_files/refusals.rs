@@ -105,7 +105,7 @@ fn bad_steps() {
 delete k ⇒ put ⇒ 21: step `put` names no key: write `put KEY` or `put KEY@NODE`
 delete k ⇒ gett k ⇒ 21: operation `gett` is unknown: did you mean `get`?
 delete k ⇒ putblind k ⇒ 21: operation `putblind` is unknown: did you mean `put-blind`?
-delete k ⇒ increment k ⇒ 21: operation `increment` is unknown: use `get`, `put`, `put-blind` or `delete`
+delete k ⇒ increment k ⇒ 21: operation `increment` is unknown: use `get`, `put`, `put-blind`, `delete` or `delete-blind`
 delete k ⇒   ⇒ 21: a step is empty: write an operation and a key, such as `get k`
 delete k ⇒ get k @1 ⇒ 21: step `get k @1` has a space before the `@`: write `get KEY@NODE`
 delete k ⇒ put k weak ⇒ 21: a put has no value here, and quorum `weak` is unknown: use `strict` or `sloppy`

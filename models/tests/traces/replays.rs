@@ -137,8 +137,8 @@ fn a_changed_scenario_is_reported() {
     assert!(text.contains("but the trace was made of 00"), "{text}");
     let text = mismatch(|file| file.scenario.toml = "format = 9".into());
     assert!(text.starts_with("the trace's scenario is broken"), "{text}");
-    let text = mismatch(|file| file.format = 3);
-    assert_eq!(text, "the trace has format 3, but this version reads 2");
+    let text = mismatch(|file| file.format = 4);
+    assert_eq!(text, "the trace has format 4, but this version reads 2 and 3");
     let text = mismatch(|file| file.property = Some("no-such".into()));
     assert!(text.contains("`no-such` is unknown"), "{text}");
 }

@@ -63,7 +63,10 @@ impl Draw {
 
     pub fn scenario(&self) -> Scenario {
         match self.source {
-            Source::Generator => features::scenario(&format!("Generated: {}", self.seed)),
+            Source::Generator => Scenario {
+                writes_after_failed_get: self.seed.is_multiple_of(2),
+                ..features::scenario(&format!("Generated: {}", self.seed))
+            },
             Source::Kind(kind) => kind.scenario(self.seed),
             Source::Pair(pair) => pairs::scenario(pair),
         }

@@ -17,6 +17,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 pub(super) struct IdleChoices {
     variant: Variant,
     config: Arc<Config>,
+    /// The configuration of the nodes in the search that adds the wait after a lost disk, if it is
+    /// another one. Only those nodes gossip.
+    gossiping: Option<Arc<Config>>,
     /// The choices that are still idle, in groups that can be turned on together. A group has at
     /// most one choice for each policy key, and comes with a configuration that makes all its
     /// choices.
@@ -27,7 +30,9 @@ impl IdleChoices {
     pub(super) fn new(model: &ClusterModel, choices: &[Choice]) -> IdleChoices {
         let config = model.config().clone();
         let groups = Mutex::new(grouped(&config, choices));
-        IdleChoices { variant: model.variant().clone(), config, groups }
+        let restarting = model.checking_disks().map(|model| model.config().clone());
+        let gossiping = restarting.filter(|other| other.gossips() && !config.gossips());
+        IdleChoices { variant: model.variant().clone(), config, gossiping, groups }
     }
 
     pub(super) fn all(&self) -> Vec<Choice> {
@@ -39,7 +44,11 @@ impl IdleChoices {
     pub(super) fn handle(&self, node: &mut Node<Disk>, input: &Input) -> Effects {
         let before = node.clone();
         let effects = self.variant.handle(node, input.clone());
-        let is_same = |config: Arc<Config>| {
+        let gossiping = self.gossiping.as_ref().filter(|_| node.layouts().is_some());
+        let is_same = |mut config: Arc<Config>| {
+            if let Some(gossiping) = gossiping {
+                config = Arc::new(Config::clone(gossiping).with_policy(*config.policy()));
+            }
             let mut other = with_config(before.clone(), config);
             self.variant.handle(&mut other, input.clone()) == effects && other == *node
         };

@@ -13,7 +13,7 @@ use crate::check::assumptions::smaller_question;
 use crate::check::planning::goal::{Goal, mechanisms};
 use crate::check::{Finding, Outcome, Report, Status, Variation, with_delays};
 use crate::cluster_model::numbers::counted;
-use crate::cluster_model::{Explanation, unnoticed_crash};
+use crate::cluster_model::{Explanation, overlapping_puts, unnoticed_crash};
 use crate::scenario::{ClientOutcome, Mechanism, Property, Scenario};
 use crate::scenario::{in_words, sought_line};
 use crate::trace::Trace;
@@ -358,6 +358,7 @@ impl Report {
         let words = meaning_of_verdict(goal, status, run.as_ref(), scenario);
         let mut remarks = crate::scenario::remarks(scenario);
         remarks.extend(run.as_ref().and_then(unnoticed_crash));
+        remarks.extend(run.as_ref().and_then(overlapping_puts));
         let variations = if run.is_some() { finding.variations.clone() } else { Vec::new() };
         // Start with a conclusion that has no limits. The code below adds those that apply.
         let mut conclusion = Conclusion {

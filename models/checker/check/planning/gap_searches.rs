@@ -16,7 +16,7 @@ use super::query::Task;
 use super::record::{Plan, Search};
 use crate::check::Gap;
 use crate::cluster_model::Class;
-use crate::scenario::MAX_BUDGET;
+use crate::scenario::{ClientOutcome, Ending, MAX_BUDGET, sought_line};
 
 /// The budget of states for a search that `samples` plans, if the cluster has more nodes than a key
 /// has replicas (N). A request can then turn to a fallback node, and the stale reads that follow
@@ -25,6 +25,9 @@ const FALLBACK_STATES: u64 = 20_000;
 /// If a request can reach a fallback node, a "holds" requires the search with missed heartbeats up
 /// to this many delays. A get that reads one fallback and one slow owner needs two delays.
 const FALLBACK_DELAYS: u8 = 2;
+/// A "never" for a line with a refused request requires this many delays. Only these searches have
+/// the refusals of a starting or cut-off node, so they must also reach the rest of the line.
+const REFUSAL_DELAYS: u8 = 4;
 /// A search with more delays than a "holds" requires is still tried if it probably fits this many
 /// states.
 const CHEAP_STATES: u64 = 20_000;
@@ -41,7 +44,15 @@ pub(crate) fn heartbeats(task: &Task, goal: Goal) -> Option<Plan> {
     let scenario = task.model.scenario();
     let may_reach_fallback = scenario.asks_sloppily() && has_fallback_nodes(task);
     // A "holds" requires the scenario's own bound on delays, or `usual` if the scenario has none.
-    let usual = if may_reach_fallback { FALLBACK_DELAYS } else { 1 };
+    let names_refusal =
+        |line: &ClientOutcome| line.endings.values().any(|end| *end == Ending::Refused);
+    let usual = if sought_line(scenario).is_some_and(names_refusal) {
+        REFUSAL_DELAYS
+    } else if may_reach_fallback {
+        FALLBACK_DELAYS
+    } else {
+        1
+    };
     let required_delays = scenario.search.delays.unwrap_or(usual);
     // Without a bound in the scenario, the searches go on beyond `usual` while they are cheap.
     // `MAX_BUDGET` is the highest bound on delays that a scenario could set.
@@ -125,7 +136,7 @@ impl Task {
         if matches!(goal, Goal::Example(_)) || (goal.class() == Class::Availability && !may_wait) {
             return false;
         }
-        Gap::Heartbeats.applies(scenario)
+        may_wait || Gap::Heartbeats.applies(scenario)
     }
 
     /// Whether `goal` needs searches with missed heartbeats, and one of the user's limits has

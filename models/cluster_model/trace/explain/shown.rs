@@ -89,6 +89,7 @@ fn of_failure(failure: &mut Failure) -> Vec<&mut NodeId> {
         | F::TimedOut { node }
         | F::Refused { node, .. }
         | F::SessionForgotten { node }
+        | F::OldAlias { node }
         | F::Unanswered { node }
         | F::NotSent { node } => vec![node],
         F::Unrepaired | F::Omitted | F::AnswerLost => Vec::new(),

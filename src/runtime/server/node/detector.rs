@@ -123,7 +123,8 @@ impl Server {
     /// frame. The core stops suspecting a member when it gets any message from that member, but it
     /// may also drop an answer that the detector has counted.
     pub(super) fn renew_suspicions(&mut self) {
-        let has_answered = |member: &NodeId| !self.is_silent(*member);
+        let has_answered =
+            |member: &NodeId| self.detector.reported.contains(member) && !self.is_silent(*member);
         for member in Vec::from_iter(self.node.silent().iter().copied().filter(has_answered)) {
             self.end_suspicion(member);
         }

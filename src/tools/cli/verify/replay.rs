@@ -5,7 +5,7 @@ use crate::table;
 use anyhow::{Context as _, bail};
 use dynamo_models::cluster_model::{Action, ClusterModel};
 use dynamo_models::scenario::{Batches, Scenario};
-use dynamo_models::trace::json::FORMAT;
+use dynamo_models::trace::json::{FORMAT, READABLE_FORMATS};
 use dynamo_models::trace::{Mismatch, Trace, TraceFile, replay_on_core};
 use dynamo_protocol::ids::NodeId;
 use dynamo_testbed::replay::{Venue, replay};
@@ -188,9 +188,11 @@ fn read(path: &Path) -> anyhow::Result<Vec<TraceFile>> {
         let what = if error.is_data() { "has a damaged trace" } else { "is not JSON" };
         anyhow::Error::new(error).context(format!("{} {what}", path.display()))
     })?;
-    if let Some(other) = found.iter().find(|trace: &&TraceFile| trace.format != FORMAT) {
+    if let Some(other) =
+        found.iter().find(|trace: &&TraceFile| !READABLE_FORMATS.contains(&trace.format))
+    {
         bail!(
-            "{} has a trace of format {}, and this version reads format {FORMAT}: create it again with `dynamo trace --save`",
+            "{} has a trace of format {}, and this version reads 2 and {FORMAT}: create it again with `dynamo trace --save`",
             path.display(),
             other.format
         );

@@ -261,8 +261,8 @@ pub struct Mix {
     /// The relative frequency of puts without a context.
     #[serde(default)]
     pub blind: f64,
-    /// The relative frequency of deletes. A delete removes the values that the session last read
-    /// from the key, if any.
+    /// The relative frequency of deletes. A delete first reads the key, unless the session has just
+    /// done so, and removes the values that it has read.
     #[serde(default)]
     pub delete: f64,
 }

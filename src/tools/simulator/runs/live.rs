@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub use crate::parts::clients::Finished;
-pub use crate::world::clients::{is_in_doubt, name_of_answer};
+pub use crate::world::clients::name_of_answer;
 
 const BY_HAND: usize = usize::MAX;
 

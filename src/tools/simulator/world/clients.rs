@@ -114,7 +114,7 @@ impl World {
         let result = name_of_answer(&answer);
         let Some((client, waiting)) = self.clients.finish(id, result, self.now) else { return };
         self.counters.count(result);
-        let is_in_doubt = is_in_doubt(&answer);
+        let is_in_doubt = answer.is_in_doubt();
         let asking = &mut self.clients.all[client as usize];
         match (&waiting.asks, answer) {
             (Asks::Put(write), Answer::Stored { .. }) => {
@@ -300,14 +300,6 @@ impl World {
             stale_ms: None,
         });
     }
-}
-
-/// Whether a get has found nothing, but no owner of the key has answered. The key may then still
-/// have a value. The client library sends no delete after such a get, because that delete would
-/// succeed and remove nothing.
-pub fn is_in_doubt(answer: &Answer) -> bool {
-    matches!(answer, Answer::NotFound { deletes, replicas, .. }
-        if deletes.is_empty() && replicas.primaries.is_empty() && !replicas.fallbacks.is_empty())
 }
 
 /// Returns the name under which the results count `answer`, such as `puts-stored`.

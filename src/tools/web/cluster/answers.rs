@@ -7,7 +7,7 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{Answer, Replicas};
 use dynamo_protocol::versions::{Context, Written};
 use dynamo_protocol::words::visible;
-use dynamo_simulator::live::{is_in_doubt, name_of_answer};
+use dynamo_simulator::live::name_of_answer;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum number of answered requests that the page shows. The same limit applies to requests
@@ -87,7 +87,7 @@ impl Answers {
             return false;
         };
         self.contexts.insert(key.into(), context.clone());
-        if is_in_doubt(answer) {
+        if answer.is_in_doubt() {
             self.just_read.remove(key);
             return false;
         }

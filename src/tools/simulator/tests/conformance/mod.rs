@@ -35,8 +35,8 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZero;
 
-/// The seeds for which a verdict is known to be wrong. A listed seed that passes fails the test.
-const FAILING: &[u64] = &[];
+/// Seeds that have found a wrong verdict. Every run of the test tries them too.
+const PINNED: [u64; 7] = [100_506, 200_105, 200_318, 300_548, 910_367, 910_728, 912_024];
 
 /// The number of seeds that `cargo test` tries, and that a thorough run tries.
 const QUICK_SEEDS: u64 = 140;
@@ -177,12 +177,10 @@ impl Sample {
 #[test]
 fn no_verdict_denies_a_simulated_run() {
     let seeds = Vec::from_iter(dynamo_fixtures::sample::seeds(QUICK_SEEDS, THOROUGH_SEEDS));
-    let (mut sample, mut failing, mut mended) = (Sample::default(), Vec::new(), Vec::new());
-    for &seed in &seeds {
+    let (mut sample, mut failing) = (Sample::default(), Vec::new());
+    for &seed in seeds.iter().chain(&PINNED) {
         let denied = sample.denied_runs(seed);
-        if FAILING.contains(&seed) {
-            mended.extend(denied.is_empty().then_some(seed));
-        } else if !denied.is_empty() {
+        if !denied.is_empty() {
             println!("{}", denied.join("\n"));
             failing.push(seed);
         }
@@ -190,9 +188,8 @@ fn no_verdict_denies_a_simulated_run() {
     let (checks, open) = (sample.verdicts.len(), sample.inconclusive());
     println!("{} runs, {checks} checks, {open} inconclusive: {:?}", sample.runs, sample.counts);
     assert!(
-        failing.is_empty() && mended.is_empty(),
-        "a verdict denies a run of the seeds {failing:?}, and the seeds {mended:?} of FAILING pass; \
-         PROPTEST_RNG_SEED=SEED RUNS=1 repeats one seed"
+        failing.is_empty(),
+        "a verdict denies a run of the seeds {failing:?}; PROPTEST_RNG_SEED=SEED RUNS=1 repeats one seed"
     );
     let count = seeds.len() as u64;
     assert!(count < QUICK_SEEDS || open * 10 <= checks, "over a tenth of the checks stay open");
