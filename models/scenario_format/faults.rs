@@ -249,6 +249,9 @@ pub struct Faults {
     /// If true, each put that the faults can leave in doubt may reach its node at any later time.
     /// Only the checker sets this field, for its search after the main one.
     pub doubtful_puts_are_late: bool,
+    /// If true, missed heartbeats make a node refuse nothing, and only a failure ends a session. Only
+    /// the replay of a trace of format 2 sets this field.
+    pub has_effects_of_format_2: bool,
     /// The members that are down until the clients have finished.
     pub down: Down,
     /// If true, a network partition may only cut between zones, and never splits a zone.

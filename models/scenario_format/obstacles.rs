@@ -59,6 +59,7 @@ impl Scenario {
             skewed_clocks: _,
             excludes_skew: _,
             excludes_late_puts: _,
+            has_effects_of_format_2: _,
             zone_cuts: _,
             lost_zone: _,
             lasting,

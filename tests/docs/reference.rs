@@ -199,10 +199,12 @@ fn the_steps_of_a_setup() {
     for (name, meaning) in Kind::NAMES {
         let forms: &[&str] = match *name {
             // These actions cannot be written as steps of a scenario's `setup`. A setup has no
-            // final read, and it performs the other three actions automatically.
-            "final-read" | "lose" | "request-timeout" | "straggler-timeout" => continue,
+            // final read and no late put, and it performs the other three actions automatically.
+            "final-read" | "late-put" | "lose" | "request-timeout" | "straggler-timeout" => {
+                continue;
+            }
             "call" | "lose-answer" => &[" CLIENT", " CLIENT-NODE"],
-            "repeat" => &[" CLIENT"],
+            "repeat" | "omit" | "new-session" => &[" CLIENT"],
             "order" => &[" OPERATOR"],
             "deliver" | "retry" | "handoff" | "exchange" | "gossip" => &[" NODE", " NODE-PEER"],
             "give-up" | "drop" | "duplicate" | "heal" | "suspect" => &[""],

@@ -1,7 +1,9 @@
 //! The choice of the model and of the engine that searches it.
 
 use super::can_judge_depth_first;
+use crate::cluster_model::{Action, ClusterModel};
 use crate::scenario::Property;
+use crate::search::{Exploration, Limits, Progress};
 
 /// The model that a [`Check`](super::Check) searches. Both encodings have the same actions and
 /// the same verdicts.
@@ -72,4 +74,22 @@ impl Engine {
             }
         }
     }
+}
+
+/// Searches the full cluster model for violations of `properties`, with one of Stateright's
+/// checkers or with our depth-first engine. `engine` must not be our breadth-first engine.
+pub(super) fn search_with(
+    engine: Engine,
+    model: &ClusterModel,
+    properties: &[Property],
+    limits: Limits,
+    progress: &mut dyn FnMut(&Progress) -> bool,
+) -> Exploration<Action> {
+    // `Engine::order` returns a search order only for Stateright's engines.
+    #[cfg(feature = "stateright")]
+    if let Some(order) = engine.order() {
+        return dynamo_actor::search::run(model.clone(), properties, order, limits, progress);
+    }
+    assert_eq!(engine, Engine::DynamoDfs);
+    model.search_depth_first(properties, limits, progress)
 }

@@ -24,7 +24,7 @@ use crate::packed::PackedAction;
 use crate::rules::ClusterModel;
 use crate::state::Action;
 use dynamo_protocol::ids::NodeId;
-use dynamo_scenario::{Fault, FaultCounts};
+use dynamo_scenario::{Fault, FaultCounts, Kind};
 use smallvec::SmallVec;
 
 /// Returns `model` with the rule for late puts that the abstraction needs.
@@ -46,7 +46,7 @@ impl Abstraction {
         offered: &[PackedAction],
         meet: &mut Meet<'_>,
     ) {
-        // In the last two cases a crashed node stays down, so the real rule applies.
+        // With restored disks or lasting faults, a crashed node stays down, so the real rule applies.
         if self.in_all(state, Fault::Crash) == 0 || self.restores() || self.faults_last(state) {
             return;
         }
@@ -54,8 +54,8 @@ impl Abstraction {
         for client in 0..self.model().plan().clients() {
             let mut contacts: SmallVec<[u8; 8]> = SmallVec::new();
             for action in offered {
-                if matches!(self.real.parts.actions[action.number], Action::Call { client: caller, .. } if caller == client)
-                {
+                let caller = self.real.parts.actions[action.number].client();
+                if action.kind == Kind::Call && caller == Some(client) {
                     contacts.push(action.node);
                 }
             }

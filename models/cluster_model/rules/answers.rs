@@ -154,8 +154,8 @@ impl ClusterModel {
         let may_be_told = self.current_put(&state.run, client).is_some() && !self.stays_down(node);
         let is_needed =
             sought_line(self.scenario()).is_some_and(|line| contradicts(&unanswered, line));
-        // A running node answers at once if a new put has its old alias (`sessions.rs`). In the
-        // abstraction, a running node may also stand for one that is down.
+        // A running node answers `timed-out` to a new put with its old alias (`sessions.rs`). But in
+        // the abstraction, a running node may stand for a dead one, which leaves the put unanswered.
         let is_new = state.run.clients[client].waiting.is_none();
         let has_old_alias = is_new && state.up(node).is_some() && !self.doubts_every_put;
         let is_told = may_be_told && (is_needed || has_old_alias);

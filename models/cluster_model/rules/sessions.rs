@@ -60,7 +60,8 @@ impl ClusterModel {
         } else {
             state.up(node).and_then(|node| node.forgotten_sessions())
         };
-        let Some(forgotten) = forgotten.filter(|_| !self.keeps_sessions) else { return };
+        let keeps_sessions = self.keeps_sessions || self.faults().has_effects_of_format_2;
+        let Some(forgotten) = forgotten.filter(|_| !keeps_sessions) else { return };
         for client in 0..self.plan().clients() {
             let script = &state.run.clients[client];
             let unforgotten = first_session_above(client, forgotten.min(latest));

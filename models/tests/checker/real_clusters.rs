@@ -2,7 +2,7 @@
 //! a real cluster does, next to a similar question whose answer is the opposite.
 
 use crate::scenario;
-use dynamo_models::check::{Check, Report, Status};
+use dynamo_models::check::{Check, Report, Status, remarks};
 use dynamo_models::search::Limits;
 use dynamo_models::trace::{TraceFile, replay_on_core};
 
@@ -142,7 +142,7 @@ fn two_puts_with_w_1_overlap_unless_one_waits_for_the_other() {
         let report = checked(cluster, &clients, "expect.read-your-writes = '?'");
         assert_eq!(report.conclusions()[0].status, status, "{second}");
         assert_eq!(
-            report.conclusions()[0].remarks.concat().contains("overlap"),
+            remarks(&report.conclusions()).concat().contains("overlap"),
             status == Status::Refuted
         );
     }
@@ -160,6 +160,21 @@ fn other_owners_and_skewed_clocks_combine() {
     assert!(cause.contains("keys = \"pinned\"") && cause.contains("skewed-clocks"), "{cause}");
     assert_eq!(asking("search.keys = 'pinned'").status, Status::Holds);
     assert_eq!(asking("faults.skewed-clocks = 'off'").status, Status::Holds);
+}
+
+#[test]
+fn clocks_disagree_in_a_large_cluster_too() {
+    let cluster = LATEST_WINS.replace("nodes = 5", "nodes = 9");
+    let report = checked(&cluster, "put k, put k, get k", "expect.read-your-writes = '?'");
+    assert_eq!(report.conclusions()[0].status, Status::Refuted);
+}
+
+#[test]
+fn a_run_has_no_skew_if_a_late_put_suffices() {
+    let cluster = "nodes = 2, n = 2, r = 2, w = 2, versioning = 'last-writer-wins'";
+    let rest = "faults.timeouts = 1\nexpect.no-lost-write = '?'";
+    let cause = checked(cluster, "put k@0, put k@0", rest).conclusions()[0].cause().unwrap();
+    assert!(cause.contains("late-puts") && !cause.contains("clock"), "{cause}");
 }
 
 #[test]

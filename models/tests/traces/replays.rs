@@ -162,3 +162,16 @@ fn a_trace_of_format_2_keeps_the_meaning_of_its_scenario() {
     assert!(answers.ends_with("c0.3 = failed, c0.4 = stored, c0.5 = v1|v3|deleted"), "{answers}");
     assert_eq!(again(&trace).steps.len(), trace.steps.len());
 }
+
+/// In these runs of 0.2.0, a cut-off node takes a put, and a new disk refuses a client's first put.
+#[test]
+fn a_trace_of_format_2_keeps_the_effects_of_its_faults() {
+    let files = [
+        include_str!("golden/format-2-cut-off.json"),
+        include_str!("golden/format-2-session.json"),
+    ];
+    for text in files {
+        let trace = replay_on_core(&TraceFile::from_json(text).unwrap()).unwrap();
+        assert!(trace.model.scenario().faults.has_effects_of_format_2);
+    }
+}

@@ -117,7 +117,7 @@ pub(super) fn wrong_choices(scenario: &Scenario) -> Vec<Choice> {
 /// the ring's settings are not varied.
 fn settings(scenario: &Scenario) -> Vec<Choice> {
     let (cluster, mut all) = (&scenario.cluster, Vec::new());
-    let has_delete = scenario.clients.iter().flatten().any(|it| it.op.is_delete());
+    let has_delete = scenario.clients.iter().flatten().any(|step| step.op.is_delete());
     for setting in SETTINGS {
         let key = setting.key;
         match key {

@@ -7,6 +7,7 @@
 
 use crate::check::planning::goal::Goal;
 use crate::check::planning::query::Query;
+use crate::check::searching::variations::may_vary;
 use crate::check::{Cleared, Runs, Status, Verdict, with_delays};
 use crate::cluster_model::Explanation;
 use crate::cluster_model::numbers::grouped;
@@ -178,11 +179,16 @@ impl Query<'_> {
         let [word_with_run, word_without_run] =
             [true, false].map(|has_run| goal.word(goal.status(has_run)));
         let (verdict, _) = self.verdict(goal);
-        let is_open = verdict == Verdict::Inconclusive;
+        let awaits_variations = verdict == Verdict::Holds
+            && self.has_variations
+            && goal.has_flag()
+            && self.tasks_for(goal).any(|task| may_vary(task.model.scenario()));
+        let is_open = verdict == Verdict::Inconclusive || awaits_variations;
         let finished = self.finished_placements(goal);
         let placements = self.tasks_for(goal).count();
         let words = match (verdict, self.scenario.search.delays) {
             (Verdict::Refuted(_), _) => word_with_run.into(),
+            (Verdict::Holds, _) if awaits_variations => "open, only its variations are left".into(),
             (Verdict::Holds, None) => word_without_run.into(),
             (Verdict::Holds, Some(delays)) => format!("{word_without_run} {}", with_delays(delays)),
             (Verdict::Inconclusive, _) => {

@@ -25,8 +25,8 @@ const FALLBACK_STATES: u64 = 20_000;
 /// If a request can reach a fallback node, a "holds" requires the search with missed heartbeats up
 /// to this many delays. A get that reads one fallback and one slow owner needs two delays.
 const FALLBACK_DELAYS: u8 = 2;
-/// A "never" for a line with a refused request requires this many delays. Only these searches have
-/// the refusals of a starting or cut-off node, so they must also reach the rest of the line.
+/// A "never" for a line with a refused request requires this many delays. Some refusals occur only
+/// in these searches, which must then reach the line's other answers too.
 const REFUSAL_DELAYS: u8 = 4;
 /// A search with more delays than a "holds" requires is still tried if it probably fits this many
 /// states.
@@ -43,7 +43,6 @@ pub(crate) fn heartbeats(task: &Task, goal: Goal) -> Option<Plan> {
     }
     let scenario = task.model.scenario();
     let may_reach_fallback = scenario.asks_sloppily() && has_fallback_nodes(task);
-    // A "holds" requires the scenario's own bound on delays, or `usual` if the scenario has none.
     let names_refusal =
         |line: &ClientOutcome| line.endings.values().any(|end| *end == Ending::Refused);
     let usual = if sought_line(scenario).is_some_and(names_refusal) {
@@ -53,6 +52,7 @@ pub(crate) fn heartbeats(task: &Task, goal: Goal) -> Option<Plan> {
     } else {
         1
     };
+    // A "holds" requires the scenario's own bound on delays, or `usual` if the scenario has none.
     let required_delays = scenario.search.delays.unwrap_or(usual);
     // Without a bound in the scenario, the searches go on beyond `usual` while they are cheap.
     // `MAX_BUDGET` is the highest bound on delays that a scenario could set.

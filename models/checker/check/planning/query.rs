@@ -119,6 +119,8 @@ pub(crate) struct Query<'a> {
     /// Whether the bounded searches with missed heartbeats also let a restarted node check its
     /// disk. A counterexample that they find then belongs to a slightly different model.
     pub(crate) checks_disks: bool,
+    /// Whether a search with variations follows, so that a "holds" of this query is not final.
+    pub(crate) has_variations: bool,
     /// Whether three properties get a verdict when some step violates them, although the scenario
     /// does not list them: `only-merges`, `refines`, and that a refused put has no effect.
     pub(crate) reports_premises: bool,
@@ -174,6 +176,7 @@ impl<'a> Query<'a> {
             is_brief: false,
             is_depth_first: false,
             checks_disks: true,
+            has_variations: false,
             reports_premises: false,
         }
     }

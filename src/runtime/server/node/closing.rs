@@ -7,7 +7,7 @@
 //! the farewell once all puts that it has already forwarded are answered. Members of earlier
 //! releases reply too, but they suspect the node only when it stops answering.
 //!
-//! The core gets only `Input::Suspect`, which the checked model allows at any time.
+//! The core gets only `Input::Suspect`, which has the same effect as a request that has timed out.
 
 use super::Server;
 use dynamo_protocol::ids::NodeId;

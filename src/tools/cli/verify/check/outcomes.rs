@@ -94,7 +94,7 @@ pub(super) fn requests(scenario: &Scenario) -> String {
         let steps = steps.iter().enumerate().map(|(index, step)| {
             let put = puts
                 .iter()
-                .find(|it| (it.client, it.index) == (client, index) && !step.op.is_delete());
+                .find(|put| (put.client, put.index) == (client, index) && !step.op.is_delete());
             let value = put.map_or(String::new(), |put| format!(" (v{})", put.value));
             let task = Task::Request(client, index);
             format!("{task} is {}{value}", written(task))
