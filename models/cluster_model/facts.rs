@@ -2,7 +2,7 @@
 //! the model covers, whether the scenario's `setup` steps alone decide a property, and how to
 //! describe a state with the user's names.
 
-use crate::model::placements::Placements;
+use crate::placements::Placements;
 use crate::rules::ClusterModel;
 use crate::state::State;
 use crate::trace::Trace;
@@ -31,7 +31,7 @@ fn has_pinned_keys(scenario: &Scenario) -> bool {
 /// Whether the check tries only the default owners of the scenario's key, although other owners
 /// could change a verdict. Returns false if the scenario file has pinned the key on purpose.
 pub fn has_untried_placements(scenario: &Scenario) -> bool {
-    !has_pinned_keys(scenario) && crate::model::placements::has_default_placement(scenario)
+    !has_pinned_keys(scenario) && crate::placements::has_default_placement(scenario)
 }
 
 /// Detects a verdict that is trivially true. Returns the reason if the scenario's `setup` or
@@ -117,7 +117,7 @@ impl ClusterModel {
     /// Formats `state` for display: its `Debug` text with its violated properties, using the user's
     /// node numbers and value names.
     pub fn state_in_words(&self, state: &State) -> String {
-        self.labelled(&crate::state::describe::with_violations(state, &self.numbering()))
+        self.labelled(&crate::describe::state::with_violations(state, &self.numbering()))
     }
 
     /// Describes the copies that `host` stores, like [`crate::trace::copies`], but with the user's node
@@ -132,8 +132,8 @@ impl ClusterModel {
     /// try other owners or clocks either.
     pub fn placement_of_run(&self) -> Option<String> {
         let clocks = if self.scenario().has_skew() { ", and the clocks of this run" } else { "" };
-        let has_others = self.placement().is_some()
-            || crate::model::placements::has_default_placement(self.scenario());
+        let has_others =
+            self.placement().is_some() || crate::placements::has_default_placement(self.scenario());
         (has_others || !clocks.is_empty()).then(|| {
             format!(
                 "This is only for {}{clocks}.",
@@ -145,8 +145,7 @@ impl ClusterModel {
     /// For a scenario with a layout change, returns a hash that is equal for key placements which
     /// differ only by a renaming of nodes. Returns `None` for other scenarios.
     pub fn kind_of_placement(&self) -> Option<u64> {
-        crate::model::placements::has_changes(self.scenario())
-            .then(|| crate::model::placements::kind(self))
+        crate::placements::has_changes(self.scenario()).then(|| crate::placements::kind(self))
     }
 
     /// Returns a copy of this model whose searches begin at the scenario's initial state again. This

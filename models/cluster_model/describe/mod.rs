@@ -1,12 +1,16 @@
 //! Describes a state for people, and replaces request ids by readable names.
+//!
+//! `state.rs` prints the nodes, the messages and the clients.
+
+pub(crate) mod state;
 
 use crate::rules::ClusterModel;
-use crate::state::describe::Summary;
 use crate::state::plan::client_of;
 use crate::state::{Numbering, State};
 use dynamo_protocol::ids::{ClientId, RequestId};
 use dynamo_scenario::NodeNumbers;
 use dynamo_scenario::Property;
+use state::Summary;
 
 impl ClusterModel {
     /// Describes a state as text. The text first says whether each checked property is true *in

@@ -1,8 +1,7 @@
 //! Prints states as text: first the violated properties, then the data on each node.
 
-use super::Numbering;
-use super::cluster::{Client, Host, ONE_WAY, Process, State};
-use super::disk::Disk;
+use crate::state::cluster::ONE_WAY;
+use crate::state::{Client, Disk, Host, Numbering, Process, State};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::node::Node;
 use dynamo_protocol::store::{Record, RecordKey, Store};

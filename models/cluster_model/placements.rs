@@ -27,7 +27,7 @@
 //! With skewed clocks, each placement is checked once for each kind of skew. If the scenario keeps
 //! some nodes down (`down`), each placement is checked once for each choice of these nodes.
 
-use super::{ModelError, model_like};
+use crate::model::{ModelError, model_like};
 use crate::rules::ClusterModel;
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::ring::{Position, PreferenceList, Ring};
