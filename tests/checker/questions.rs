@@ -148,11 +148,11 @@ fn a_word_with_another_meaning_gets_a_remark() {
 }
 
 #[test]
-fn a_put_times_out_after_a_restart_only_if_its_node_has_forgotten_the_session() {
-    for (durability, fault, has_forgotten) in [
+fn a_put_times_out_after_a_restart_only_if_that_was_its_own_node() {
+    for (durability, fault, is_own_node) in [
         ("buffered", "'crash 0', 'recover 0'", true),
         ("durable", "'lose-disk 0', 'recover 0'", true),
-        ("durable", "'crash 0', 'recover 0'", false),
+        ("durable", "'crash 0', 'recover 0'", true),
         ("buffered", "'crash 1', 'recover 1'", false),
     ] {
         let budget = if fault.contains("crash") { "crashes" } else { "disk-losses" };
@@ -160,7 +160,7 @@ fn a_put_times_out_after_a_restart_only_if_its_node_has_forgotten_the_session() 
             format!("setup = ['call 0', {fault}];faults.{budget} = 1;search.keys = 'pinned'");
         let cluster = format!("{THREE}, durability = '{durability}'");
         let may_end = |line| is_possible(&cluster, "put k@0,put k@0", &rest, line);
-        assert_eq!(may_end("c0.2 = timed-out"), has_forgotten, "{durability}: {fault}");
+        assert_eq!(may_end("c0.2 = timed-out"), is_own_node, "{durability}: {fault}");
         assert!(may_end("c0.2 = stored"), "{durability}: {fault}");
     }
 }

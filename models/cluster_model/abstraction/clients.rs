@@ -3,7 +3,8 @@
 //! **A request may fail without any effect once its node has crashed.** In the real model, a client
 //! gives up on a node between its crash and its restart. Here these two are one step (`steps.rs`),
 //! which is even skipped if it changes nothing. So the request may fail at any time after that step,
-//! or spend the crash itself, just as a lost message does (`losses.rs`).
+//! or spend the crash itself, just as a lost message does (`losses.rs`). This includes the put that
+//! has an old alias of the restarted node (`rules/sessions.rs`).
 //!
 //! **A late put is sent as in the real model** (`rules/late_puts.rs`). This model has each real run
 //! with late puts, for three reasons:

@@ -18,9 +18,13 @@ type Observed = BTreeMap<u64, BTreeSet<FaultCounts>>;
 /// Records the observable part of `state`, unless a client is waiting. That part is the nodes'
 /// copies and hints, the clients' state and answers, and the writes that each put replaced.
 fn observe(observed: &mut Observed, state: &State) {
-    let (clients, ghost) = (&state.run.clients, &state.run.ghost);
+    let (mut clients, ghost) = (state.run.clients.clone(), &state.run.ghost);
     if clients.iter().any(|client| client.waiting.is_some()) {
         return;
+    }
+    // A client cannot see that an alias is stale. It sees the put that then fails, which is compared.
+    for client in &mut clients {
+        client.stale_aliases = 0;
     }
     let is_copy =
         |(name, _): &(&RecordKey, _)| matches!(name, RecordKey::Object(_) | RecordKey::Hint { .. });
