@@ -32,14 +32,15 @@ const RUNNER: [&str; 7] =
 /// The planted bugs of `hidden/` that the search of the coarse abstraction does not find. Only the
 /// test of the abstraction's assumptions (premises) detects them. Each entry has the bug's name,
 /// and a part of the expected error message.
-const ONLY_BY_PREMISE: [(&str, &str); 2] = [
+const ONLY_BY_PREMISE: [(&str, &str); 3] = [
+    ("a-retry-sends-a-forwarded-put-on", "a background step"),
     ("ack-for-another-put", "an open request"),
     ("a-new-disk-refuses-every-session", "a new client"),
 ];
 
-/// The planted bug of `hidden/` that keeps a layout change from finishing. The coarse abstraction
-/// checks only the safety of a change, so it gives no verdict on this scenario.
-const STOPS_A_CHANGE: &str = "only-a-new-confirmation-opens-a-stage";
+/// The planted bugs of `hidden/` on whose scenarios the coarse abstraction gives no verdict. The
+/// first keeps a layout change from finishing, and the second needs last-writer-wins.
+const NOT_COARSE: [&str; 2] = ["only-a-new-confirmation-opens-a-stage", "equal-roots-end-a-refill"];
 
 /// The check that detected a planted bug, with its message. `None` if no check detected the bug.
 type Found = Option<(Catcher, String)>;
@@ -154,7 +155,11 @@ fn no_reduction_hides_a_mistake() {
             continue;
         }
         let (verdicts, coarse) = copy.answers(0, &file);
-        assert_eq!(coarse.is_empty(), all[index].name == STOPS_A_CHANGE, "{file:?}: {coarse}");
+        assert_eq!(
+            coarse.is_empty(),
+            NOT_COARSE.contains(&&*all[index].name),
+            "{file:?}: {coarse}"
+        );
         assert!(verdicts.contains(": holds") && !coarse.contains("Broken"), "{file:?}");
         let (verdicts, coarse) = copy.answers(index + 1, &file);
         assert!(!verdicts.contains(": holds") && !coarse.contains(": holds"), "{file:?}");

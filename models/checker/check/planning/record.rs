@@ -148,6 +148,9 @@ pub(crate) struct Record {
     /// The reason why an abstraction has not decided all goals. For example, the protocol code may
     /// break an assumption on which the abstraction relies.
     pub(crate) doubt: Option<String>,
+    /// The goals for which this search has seen that a late or repeated message may matter. No
+    /// search that prunes such messages may clear these goals afterwards.
+    pub(crate) needs_unpruned: Vec<Goal>,
 }
 
 impl Search {
@@ -213,6 +216,7 @@ impl Record {
             candidates: Vec::new(),
             cleared: Vec::new(),
             doubt: None,
+            needs_unpruned: Vec::new(),
         }
     }
 

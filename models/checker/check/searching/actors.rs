@@ -85,7 +85,7 @@ impl Searcher<'_> {
     ///
     /// The model normally prunes (removes) messages that can have no effect. The search starts
     /// again without pruning if a user's property turns out to read the messages in flight, or if a
-    /// pruned answer would have had an effect.
+    /// pruned message would have had an effect.
     pub(crate) fn actors(&mut self, extras: Extras) {
         let properties = self.user_properties();
         let unpruned = extras.unpruned || properties.iter().any(UserProperty::reads_messages);
@@ -171,6 +171,7 @@ impl Searcher<'_> {
         for (&goal, has_run) in self.record.asked.iter().zip(has_run) {
             if has_run {
                 self.record.doubt = Some(MAY_FAIL_IF_REPEATED.into());
+                self.record.needs_unpruned.push(goal);
             } else if !found.hit_limit() {
                 self.record.cleared.push(goal);
             }

@@ -94,8 +94,8 @@ impl<'a> Searcher<'a> {
 
     /// Searches real runs of the model, as opposed to an abstraction, and records the results.
     ///
-    /// The model normally prunes (removes) answers that come too late to have an effect. If such an
-    /// answer turns out to have an effect, the search is repeated without pruning.
+    /// The model normally prunes (removes) messages that come too late to have an effect. If such a
+    /// message turns out to have an effect, the search is repeated without pruning.
     fn concrete(&mut self, extras: Extras) -> Result<(), CheckError> {
         let space = self.caches.space(self.task, self.query.past.as_deref(), extras);
         let search = self.record.plan.search;
@@ -130,17 +130,22 @@ impl<'a> Searcher<'a> {
         Ok(())
     }
 
-    /// Whether the search has concluded that some goal has no run, although a late answer that the
-    /// model has pruned (removed) would have changed a node. In that case, this function also
-    /// deletes those conclusions from the record.
+    /// Whether the search has concluded that some goal has no run, although this search or an
+    /// earlier one shows that a pruned message could have had an effect. In that case, this function
+    /// also deletes those conclusions from the record.
     pub(crate) fn has_pruned_wrongly(&mut self, space: &Space) -> bool {
         let search = self.record.plan.search;
-        let covers_late_answers =
+        let covers_late_messages =
             search == Search::Full || search.delays().is_some_and(|delays| delays > 0);
-        if !space.model.prunes() || !covers_late_answers {
+        if !space.model.prunes() || !covers_late_messages {
             return false;
         }
-        self.broken_premise(|resources| space.packed.late_answers_are_idle(resources)).is_some()
+        let mut disputed = self.task.records.iter().flat_map(|record| &record.needs_unpruned);
+        if disputed.any(|goal| self.record.cleared.contains(goal)) {
+            self.record.cleared.clear();
+            return true;
+        }
+        self.broken_premise(|resources| space.packed.pruned_messages_are_idle(resources)).is_some()
     }
 
     /// Lets the engine search the set of real runs that the plan names, and records the counts.
@@ -358,12 +363,18 @@ impl<'a> Searcher<'a> {
         let threads = Threads::new(deadline.limits.threads);
         let Err(error) = check((threads, &|| deadline.met().is_none())) else { return None };
         self.record.cleared.clear();
-        if let PremiseError::Broken(premise) = error {
-            return Some(premise);
+        match error {
+            PremiseError::Broken(premise) => Some(premise),
+            PremiseError::BrokenPruning(premise) => {
+                self.record.needs_unpruned = self.record.asked.clone();
+                Some(premise)
+            }
+            PremiseError::Unfinished => {
+                let limit = deadline.met().unwrap_or(Stopped::Interrupted);
+                self.record.end = End::Limit(limit);
+                None
+            }
         }
-        // No assumption is known to be false, but the test was stopped before its end.
-        self.record.end = End::Limit(deadline.met().unwrap_or(Stopped::Interrupted));
-        None
     }
 
     /// Records the counts of `found`, and the reason why the search has ended.
