@@ -47,6 +47,13 @@ pub fn listed(items: impl IntoIterator<Item: ToString>, last: &str) -> String {
     if items.is_empty() { end } else { format!("{}{last}{end}", items.join(", ")) }
 }
 
+/// Returns `text` with a capital first letter.
+pub fn capitalised(text: &str) -> String {
+    let mut letters = text.chars();
+    let first = letters.next();
+    first.into_iter().flat_map(char::to_uppercase).chain(letters).collect()
+}
+
 /// The first `max` characters of a text, and `…` if there are more.
 pub fn shortened(text: &str, max: usize) -> String {
     match text.char_indices().nth(max) {

@@ -7,7 +7,7 @@ use crate::checker::explore::Page;
 use crate::support::{command, out, root};
 use dynamo::{Check, Limits, Scenario};
 use dynamo_models::check::Outcome;
-use dynamo_models::check::{Conclusion, caveats, placements, remarks};
+use dynamo_models::check::{Conclusion, Gap, caveats, placements, remarks};
 use dynamo_models::scenario::SCHEMA;
 use dynamo_web::{Query, Work, cluster::Clusters};
 use serde_json::Value;
@@ -122,8 +122,13 @@ fn check_prints_each_verdict_with_its_cause_and_caveats() {
         assert_says(&text, expected.iter().map(Conclusion::answer));
         assert_says(&text, expected.iter().filter_map(Conclusion::cause));
         assert_says(&text, printed_caveats(&expected));
-        let has_gaps = caveats(&expected).iter().any(|it| it.starts_with("Real nodes do more"));
-        assert_eq!(plain(&text).contains("Not fully checked"), has_gaps, "{text}");
+        let gaps = caveats(&expected).concat();
+        if gaps.contains(Gap::Heartbeats.what()) {
+            assert_says(&text.to_lowercase(), ["missed heartbeats"]);
+        }
+        if gaps.contains(Gap::DiskCheck.what()) {
+            assert_says(&text.to_lowercase(), ["checks at a restart"]);
+        }
     }
 }
 

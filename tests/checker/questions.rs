@@ -424,3 +424,27 @@ fn an_unknown_answer_does_not_read_like_a_verdict() {
         );
     }
 }
+
+#[test]
+fn one_sentence_names_what_a_holds_covers_only_in_part() {
+    let part = |settings: &str, rest: &str| {
+        let report =
+            check(&format!("nodes = 2, n = 2, r = 1, w = 2{settings}"), "put k,get k", rest);
+        assert!(!report.gaps().is_empty(), "{report}");
+        report.bounded_parts().unwrap_or_default()
+    };
+    let (safe, reaping) = ("expect.no-lost-write = 'holds'", ", reap = 'on'");
+    // Resends are outside the model, and the coarse form covers all missed heartbeats.
+    assert_eq!(part("", &format!("{safe};faults.drops = 1")), "");
+    assert_eq!(part("", &format!("{safe};faults.partitions = 1")), "");
+    let crash = format!("{safe};faults.crashes = 1");
+    assert!(part("", &crash).starts_with("Checks at a restart were searched only with up to "));
+    let both = "Checks at a restart and missed heartbeats were searched only with up to ";
+    assert!(part(reaping, &crash).starts_with(both));
+    // A bounded verdict already states its bound.
+    assert_eq!(part(reaping, &format!("{crash};search.delays = 1")), "");
+    assert_eq!(
+        part(reaping, "expect.available-reads = 'holds';faults.crashes = 1"),
+        "Checks at a restart and missed heartbeats were not searched for availability."
+    );
+}

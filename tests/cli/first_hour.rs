@@ -100,6 +100,6 @@ fn the_tallies_of_why_need_verbose_but_its_limits_do_not() {
     assert!(why("--verbose").contains("stayed"));
     let plain = why("--faults crashes=1");
     let ending = plain.split_once("A remedy is only for this scenario.").expect(&plain).1;
-    assert!(ending.contains("Not fully checked") && !ending.contains("stayed"), "{plain}");
+    assert!(ending.contains("were searched only") && !ending.contains("stayed"), "{plain}");
     assert!(why("--faults crashes=1 --max-states 20").contains("Not known: "));
 }

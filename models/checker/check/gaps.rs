@@ -5,12 +5,13 @@
 //! `Gap` lists the behaviours, and says when each matters and which setting adds it to a scenario.
 //! The methods of `Report` and `Finding` say which gaps limit its verdicts, and how far each gap was searched.
 
-use super::assumptions::assumptions;
+use super::assumptions::{assumptions, unsearched_variations};
 use super::planning::goal::Goal;
 use super::{Finding, Report, with_delays};
 use crate::cluster_model::Class;
-use crate::scenario::{Fault, FaultCounts, Faults, Scenario};
-use std::collections::BTreeSet;
+use crate::scenario::{Fault, FaultCounts, Scenario};
+use dynamo_protocol::words::{capitalised, listed};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// One known difference between real nodes and the model. `models/tests/cluster_model/inputs.rs`
 /// looks for inputs that this list lacks.
@@ -287,40 +288,56 @@ impl Finding {
 }
 
 impl Report {
-    /// Returns one short sentence that lists what the `holds` verdicts of this report do not fully cover:
-    /// behaviours of real nodes, and runs that an assumption excludes. `None` if the list is empty.
-    pub fn brief_gaps(&self) -> Option<String> {
-        let faults = &self.model.scenario().faults;
-        let mut names = Vec::from_iter(self.open_gaps().filter_map(|gap| short_name(gap, faults)));
-        names.extend(
-            assumptions(&self.holding()).iter().map(|assumption| assumption.short_name.into()),
-        );
-        if names.is_empty() {
-            return None;
+    /// Returns one sentence on the parts of the model that the `holds` verdicts cover only within a
+    /// bound on delays, or not at all. `None` if there is no such part.
+    pub fn bounded_parts(&self) -> Option<String> {
+        let mut parts_by_extent: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+        let holding = self.holding();
+        for (part, gaps) in BOUNDED_PARTS {
+            if let Some(extent) = searched_extent(gaps, &holding) {
+                parts_by_extent.entry(extent).or_default().push(part);
+            }
         }
-        Some(format!("Not fully checked: {}.", names.join(", ")))
+        for part in unsearched_variations(&holding) {
+            parts_by_extent.entry(NOT_SEARCHED.into()).or_default().push(part);
+        }
+        let mut clauses = Vec::new();
+        for (extent, parts) in parts_by_extent.into_iter().rev() {
+            clauses.push(format!("{} were {extent}", listed(parts, " and ")));
+        }
+        (!clauses.is_empty()).then(|| capitalised(&clauses.join("; ")) + ".")
     }
 }
 
-/// Returns a short name for `gap`, a behaviour of real nodes that the scenario leaves out. Returns
-/// `None` if no setting can add that behaviour. If `faults` already allow it a few times, the name
-/// says what lies beyond that, in the form "more than 2 …".
-fn short_name(gap: Gap, faults: &Faults) -> Option<String> {
-    // `fault` is the kind of fault with which a scenario can imitate the behaviour, if there is
-    // one.
-    let (name, fault) = match gap {
-        Gap::Heartbeats => ("heartbeats", Some(Fault::Suspicion)),
-        Gap::LateMessages => ("early timeouts", Some(Fault::Timeout)),
-        Gap::DiskCheck => ("disk checks", None),
-        Gap::Repeats => ("resends", Some(Fault::Duplicate)),
-        Gap::Confirmation => ("the wait after a lost disk", None),
-        Gap::OtherInputs => return None,
-    };
-    let Some(fault) = fault else { return Some(name.into()) };
-    let words = fault.words();
-    Some(match faults[fault] {
-        0 => name.into(),
-        1 => format!("more than one {}", words.one),
-        allowed => format!("more than {allowed} {}", words.many),
-    })
+/// The behaviours of real nodes that no proof covers in general, each with its gaps.
+const BOUNDED_PARTS: [(&str, &[Gap]); 2] = [
+    ("checks at a restart", &[Gap::DiskCheck, Gap::Confirmation]),
+    ("missed heartbeats", &[Gap::Heartbeats]),
+];
+
+const NOT_SEARCHED: &str = "not searched";
+
+/// Says how far `gaps` were searched for the verdicts `holding`. Returns `None` if the gaps were
+/// searched as far as the rest of the scenario.
+fn searched_extent(gaps: &[Gap], holding: &[&Finding]) -> Option<String> {
+    let (mut bounds, mut omits_availability) = (Vec::new(), false);
+    for finding in holding {
+        for gap in finding.gaps().filter(|gap| gaps.contains(gap)) {
+            let (reached, own_bound) =
+                (finding.delays_in(gap), finding.space.scenario().search.delays);
+            if reached.is_none() && finding.goal.class() == Class::Availability {
+                omits_availability = true;
+            } else if own_bound.is_none() || reached < own_bound {
+                bounds.push(reached);
+            }
+        }
+    }
+    let exception = if omits_availability { ", and not for availability" } else { "" };
+    // `None` is less than each `Some`, so one verdict without a bound leaves no common bound.
+    match bounds.into_iter().min() {
+        None => omits_availability.then(|| format!("{NOT_SEARCHED} for availability")),
+        Some(None) => Some(NOT_SEARCHED.into()),
+        Some(Some(0)) => Some(format!("searched only without delays{exception}")),
+        Some(Some(delays)) => Some(format!("searched only {}{exception}", with_delays(delays))),
+    }
 }

@@ -4,6 +4,7 @@
 use crate::Query;
 use crate::scenarios::MUSEUM;
 use dynamo_models::scenario::{Exhibit, Property};
+use dynamo_protocol::words::capitalised;
 use maud::{Markup, html};
 
 /// The museum's categories of bugs, each with the first letter of its bugs' ids.
@@ -37,7 +38,7 @@ pub(crate) fn page() -> Markup {
                                 span.eyebrow { (exhibit.bug) }
                                 b { (exhibit.safe.title) }
                             }
-                            p { (capital(consequence(exhibit.property))) }
+                            p { (capitalised(consequence(exhibit.property))) }
                             p.small { (exhibit.source) }
                         }
                     }
@@ -53,12 +54,6 @@ fn room_of(letter: char) -> Vec<&'static Exhibit> {
     let mut all: Vec<&Exhibit> = all.collect();
     all.sort_by_key(|exhibit| exhibit.bug[1..].parse::<u32>().ok());
     all
-}
-
-fn capital(sentence: &str) -> String {
-    let mut letters = sentence.chars();
-    let first = letters.next();
-    first.into_iter().flat_map(char::to_uppercase).chain(letters).collect()
 }
 
 /// Returns one sentence that tells a user what goes wrong if `property` is violated.

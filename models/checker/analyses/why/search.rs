@@ -119,7 +119,7 @@ impl<'a> Search<'a> {
                     let reason = Reason::new(choice, (scenario, &goal.verdict), after);
                     found(&reason);
                     goal.found.push(reason);
-                    let gaps = report.brief_gaps().filter(|_| verdict.run.is_none());
+                    let gaps = report.bounded_parts().filter(|_| verdict.run.is_none());
                     vec![verdict.about_siblings(), verdict.placement, gaps]
                 }
             };

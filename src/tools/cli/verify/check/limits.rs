@@ -31,10 +31,8 @@ fn brief(args: &CheckArgs, report: &Report) -> String {
     if scenario.search.delays.is_some() {
         text += " A delay is a late message or timer.";
     }
-    if let Some(gaps) = report.brief_gaps() {
-        text += &format!(" {gaps}");
-    }
     let mut lines = vec![hanging("", &text)];
+    lines.extend(report.bounded_parts().map(|line| hanging("", &line)));
     lines.extend(rows(report, |label| match label {
         Label::Clocks | Label::Stamps => true,
         Label::Note | Label::More => args.question.has_config(),
