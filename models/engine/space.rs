@@ -119,6 +119,19 @@ pub trait Space: Sync {
         0
     }
 
+    /// Draws the next action of a random walk, or returns `None` to end the walk. `walk` is the
+    /// number of that walk, and `step` the number of its actions so far. By default, each walk
+    /// gives other weights to the kinds of action, as in swarm testing.
+    fn draw(&self, state: &Self::State, walk: u64, step: u64) -> Option<Self::Action> {
+        const LONGEST_WALK: u64 = 128;
+        if step >= LONGEST_WALK {
+            return None;
+        }
+        let weight =
+            |action: &Self::Action| 1 << (2 * (crate::fingerprint(&(walk, self.kind(action))) % 4));
+        crate::weighted(&self.actions(state), weight, crate::fingerprint(&(walk, step)))
+    }
+
     /// The number of bytes that the space itself uses, for example for caches.
     fn bytes(&self) -> u64 {
         0

@@ -3,12 +3,8 @@
 //! actions are chosen by the caller.
 
 use crate::clock::Instant;
-use crate::hash::fingerprint;
 use crate::property::{Property, Violated};
-use crate::{Exploration, KINDS, Known, Limits, Marks, Progress, Space, Stopped};
-
-/// The step limit of one walk.
-const LONGEST: u64 = 128;
+use crate::{Exploration, Known, Limits, Marks, Progress, Space, Stopped};
 
 /// The number of walks between two checks of the limits.
 const LOOK_EVERY: u64 = 16;
@@ -71,8 +67,7 @@ pub fn weighted<T: Clone>(choices: &[T], weight: impl Fn(&T) -> u64, random: u64
     Some(choices[sums.partition_point(|sum| *sum <= drawn)].clone())
 }
 
-/// Takes random walks until they have `steps` steps in total. Each walk gives different weights to
-/// the kinds of action, as in swarm testing.
+/// Takes random walks until they have `steps` steps in total. [`Space::draw`] chooses each action.
 pub(crate) fn explore<S: Space>(
     space: &S,
     asked: &[Property],
@@ -83,14 +78,8 @@ pub(crate) fn explore<S: Space>(
     let mut known = Known::default();
     known.keep_to(limits, began);
     for seed in 0_u64.. {
-        let weights: [u64; KINDS] =
-            std::array::from_fn(|kind| 1 << (2 * (fingerprint(&(seed, kind as u8)) % 4)));
-        let weight = |action: &S::Action| weights[usize::from(space.kind(action))];
         let mut walk = Walk::new(space, open);
-        walk.follow(|walk| {
-            let step = Some(walk.actions.len() as u64).filter(|step| *step < LONGEST)?;
-            weighted(&space.actions(&walk.state), weight, fingerprint(&(seed, step)))
-        });
+        walk.follow(|walk| space.draw(&walk.state, seed, walk.actions.len() as u64));
         walk.look_ahead(&mut known);
         open = walk.open;
         found.refuted.extend(walk.refuted);

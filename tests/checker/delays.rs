@@ -165,26 +165,10 @@ fn a_never_in_a_change_follows_from_regular() {
     assert!(output.contains("Never: ") && output.contains("follows from regular"), "{output}");
 }
 
-#[test]
-fn a_large_change_reports_its_small_search() {
-    let text = r#"format = 1
-cluster = { nodes = 5, n = 3, r = 2, w = 2, partitions = 16 }
-membership = { founders = 5, operators = [["leave 4@0"]] }
-client = [{ steps = ["put k"] }]
-faults = { crashes = 1 }
-"#;
-    let output =
-        answer("large-leave", text, "--property no-lost-write --quick --max-states 200000");
-    let limits = "with up to 1 delay, fixed nodes for the clients and no fault, for k";
-    let (_, owners) = output.split_once(limits).unwrap_or_else(|| panic!("{output}"));
-    assert!(owners.split("->").next().unwrap().contains("n4"), "the key must move: {output}");
-}
-
 /// A *candidate* is a counterexample in the checker's abstraction, and must be confirmed by a real
-/// run. Here, random walks find that run only because they follow the candidate: they do not
-/// deliver a put to nodes that never hold it in the candidate.
+/// run. Here, that run must keep a put away from some nodes for a long time.
 #[test]
-fn walks_that_withhold_a_copy_confirm_a_candidate() {
+fn walks_confirm_a_candidate() {
     let text = r#"format = 1
 cluster = { nodes = 3, n = 3, r = 2, w = 2 }
 client = [{ steps = ["put k"] }, { steps = ["get k", "put k"] }]
@@ -194,5 +178,5 @@ faults = { disk-losses = 1, partitions = 1 }
     let report: Value = serde_json::from_str(&output).unwrap();
     let searches = report["searches"].as_array().unwrap();
     let refuting = searches.iter().find(|search| search["refuted"][0] == "linearizable").unwrap();
-    assert_eq!(refuting["kind"], "candidate-walks");
+    assert_eq!(refuting["kind"], "walks");
 }

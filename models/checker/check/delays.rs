@@ -4,7 +4,6 @@
 //! A *delay* is one deviation from the usual order of events, such as a message that arrives late.
 //! `docs/search.md` lists all kinds of delay.
 
-use super::searching::small_change::Omitted;
 use super::{Finding, Report, Status};
 use crate::cluster_model::numbers::counted;
 use crate::scenario::Property;
@@ -23,9 +22,6 @@ pub struct Cleared {
     /// heartbeats has ended. The property has no violation with this many delays, provided that no
     /// node misses a heartbeat or checks its disk after a restart.
     pub delays_without_heartbeats: Option<u8>,
-    /// The search `small-change` tries only a small part of a large layout change. If that search
-    /// has found no violation here, this field says which features of the scenario it left out.
-    pub(crate) small_change: Option<Omitted>,
 }
 
 /// A set of runs in which a property has no violation.

@@ -33,11 +33,6 @@ impl ClusterModel {
         )
     }
 
-    /// Returns the puts whose versions `host` stores, in its copies or in its hints.
-    pub(crate) fn puts_on(&self, host: &Hashed<Host>) -> Puts {
-        self.disk(host).copies.iter().fold(Puts::default(), |all, copy| all.with(copy.labels))
-    }
-
     /// Calls `read` with the dots (write identifiers) that a message carries. Each dot is paired
     /// with the number of the put that it identifies.
     pub(crate) fn in_flight<R>(

@@ -21,11 +21,11 @@ fn up_to(states: u64) -> Limits {
     Limits { states: Some(states), ..Limits::default() }
 }
 
-/// Runs a quick check of `property`, and returns the kind of search that found the counterexample.
+/// Runs a quick check of `property`, and returns the row of the search that found the counterexample.
 fn refuter(scenario: Scenario, property: Property) -> &'static str {
     let report = Check::new(&asking(scenario, property)).quick().run().unwrap();
     assert!(report.finding(property.name()).unwrap().trace.unwrap().refutes());
-    report.searches().iter().find(|it| it.refuted == [property.name()]).unwrap().kind
+    report.searches().iter().find(|it| it.refuted == [property.name()]).unwrap().row
 }
 
 fn states_of(report: &Report, kinds: &[&str]) -> u64 {
@@ -64,14 +64,14 @@ fn a_hopeless_full_model_gets_only_the_first_tries() {
 #[test]
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn a_candidate_gets_a_second_attempt() {
-    assert_eq!(refuter(ordinary("five-copies"), Property::Linearizable), "candidate-walks");
+    assert_eq!(refuter(ordinary("five-copies"), Property::Linearizable), "walks");
 }
 
 #[test]
 fn a_livelock_is_found_if_the_full_model_is_too_large() {
     let mut livelock = named("reap-livelock");
     (livelock.cluster.nodes, livelock.cluster.n) = (3, 3);
-    assert_eq!(refuter(livelock, Property::Converges), "livelocks");
+    assert_eq!(refuter(livelock, Property::Converges), "slow-bounds");
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn rival_layouts_race() {
         operators = [['leave 2@0', 'down 2@0'], ['leave 1@2', 'abort@2']]
         gossips = ['1-0', '1-2', '2-0']";
     let cluster = "nodes = 3, n = 2, r = 1, w = 2, read-repair = 'off', partitions = 4";
-    assert_eq!(refuter(scenario(cluster, "get a@0", rest), Property::Converges), "races");
+    assert_eq!(refuter(scenario(cluster, "get a@0", rest), Property::Converges), "slow-bounds");
 }
 
 #[test]
@@ -219,12 +219,12 @@ fn the_guide_has_the_table() {
 }
 
 #[test]
-fn the_last_put_refutes_what_the_whole_scenario_hides() {
+fn walks_keep_a_fault_for_the_last_put() {
     let lost =
         scenario("nodes = 6, n = 3, r = 2, w = 2", "get k; get k, put k", "faults.disk-losses = 1");
     let report = Check::new(&asking(lost, Property::Regular)).limits(up_to(100_000)).run().unwrap();
     let search = report.searches().iter().find(|search| search.refuted == ["regular"]).unwrap();
-    assert_eq!(search.row, "last-put");
+    assert_eq!(search.row, "walks");
     let Some(run) = &report.properties()[0].actions() else { panic!("{report}") };
     assert!(refutes(&report.model, Property::Regular, run));
 }
@@ -283,7 +283,8 @@ fn a_bound_without_heartbeats_says_what_it_leaves_out() {
     // Count the states that the check visits before its search with heartbeats, so that the second
     // check below can be stopped there. Skip the first search, a short try: the progress reports do
     // not count it, because a longer try repeats it.
-    let before = longer.searches().iter().skip(1).take_while(|it| it.kind != "heartbeats");
+    let before =
+        longer.searches().iter().skip(1).take_while(|it| !it.heartbeats || it.kind == "walks");
     let states: u64 = before.filter(|it| it.kind != "walks").map(|it| it.states).sum();
     let report = Check::new(&reaping).limits(up_to(80_000));
     let report = report.progress(|it| it.unique <= states).run().unwrap();

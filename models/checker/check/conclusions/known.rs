@@ -14,7 +14,6 @@ use crate::cluster_model::numbers::grouped;
 use crate::guarantees::proved::{CONVERGENCE, theorems_for};
 use crate::scenario::{Scenario, Sought};
 use crate::trace::Trace;
-use dynamo_protocol::words::listed;
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -101,9 +100,8 @@ pub(super) fn searched(goal: Goal, placements: &[Cleared]) -> Option<String> {
         Goal::Outcome(Sought::Unlisted) => "no other outcome",
         _ => "not found",
     };
-    // If no search of the whole scenario has ended, a search of a small part of it may have.
     if placements.iter().all(Cleared::is_empty) {
-        return placements.iter().find_map(|placement| describe_small_change(absence, placement));
+        return None;
     }
     if let [only] = placements {
         return Some(only.words(absence));
@@ -121,23 +119,6 @@ pub(super) fn searched(goal: Goal, placements: &[Cleared]) -> Option<String> {
         text += &format!(", and {} in {count} more", extent.words());
     }
     Some(text)
-}
-
-/// Describes the result of the search `small-change`, which tries only a small part of a large
-/// layout change. An example is `no violation with up to 1 delay and no fault, for k on n0 n1 -> n0
-/// n2`. Returns `None` if that search has no result for this assignment of the keys to nodes.
-fn describe_small_change(absence: &str, placement: &Cleared) -> Option<String> {
-    let omitted = placement.small_change?;
-    // The search `small-change` always allows one delay.
-    let mut limits = vec![with_delays(1)];
-    if omitted.contacts {
-        limits.push("fixed nodes for the clients".into());
-    }
-    if omitted.faults {
-        limits.push("no fault".into());
-    }
-    let owners = placement.placement.as_ref()?;
-    Some(format!("{absence} {}, for {owners}", listed(limits, " and ")))
 }
 
 /// The status of one goal (a property, an outcome or an example) while the check is still running.

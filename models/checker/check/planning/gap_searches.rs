@@ -7,10 +7,10 @@
 //! a restarted node's check of its disk, and its wait after a lost disk. A violation that they find
 //! refutes the property.
 //!
-//! `heartbeats` plans the searches with a bound on delays, and `samples` those beyond that bound.
+//! `heartbeats` plans the searches with a bound on delays, and `walks` those beyond that bound.
 //! The methods of `Task` tell whether a verdict still has to wait for one of them.
 
-use super::budgets::{FIRST_BUDGET, SAMPLE_SHARE, estimate};
+use super::budgets::estimate;
 use super::goal::Goal;
 use super::query::Task;
 use super::record::{Plan, Search};
@@ -18,10 +18,11 @@ use crate::check::Gap;
 use crate::cluster_model::Class;
 use crate::scenario::{ClientOutcome, Ending, MAX_BUDGET, sought_line};
 
-/// The budget of states for a search that `samples` plans, if the cluster has more nodes than a key
-/// has replicas (N). A request can then turn to a fallback node, and the stale reads that follow
-/// take many steps.
-const FALLBACK_STATES: u64 = 20_000;
+/// The steps of the walks that a "holds" requires.
+const STEPS: u64 = 10_000;
+/// Replaces `STEPS` if the cluster has more nodes than a key has replicas (N). A request can then
+/// turn to a fallback node, and the stale reads that follow take many steps.
+const FALLBACK_STEPS: u64 = 40_000;
 /// If a request can reach a fallback node, a "holds" requires the search with missed heartbeats up
 /// to this many delays. A get that reads one fallback and one slow owner needs two delays.
 const FALLBACK_DELAYS: u8 = 2;
@@ -73,32 +74,22 @@ pub(crate) fn heartbeats(task: &Task, goal: Goal) -> Option<Plan> {
     task.untried(search, goal, budget)
 }
 
-/// Returns the next search that samples runs with missed heartbeats and any number of delays. The
-/// first is `Search::Selected`, in which requests between nodes may be late but responses arrive at
-/// once. If that search exceeds its budget of states, random walks through the same runs follow.
-pub(crate) fn samples(task: &Task, goal: Goal) -> Option<Plan> {
-    if !task.needs_heartbeats(goal) || task.covers_heartbeats(goal) {
+/// Returns the walks with missed heartbeats and any number of delays, if they are still due.
+pub(crate) fn walks(task: &Task, goal: Goal) -> Option<Plan> {
+    // These walks look only for violations that the model sees in a single state.
+    if !task.needs_heartbeats(goal) || task.covers_heartbeats(goal) || !goal.is_flagged_safety() {
         return None;
     }
-    // These searches find only violations that the model sees in a single state. And once
-    // `Selected` has finished, random walks through its runs cannot find anything new.
-    if !goal.is_flagged_safety() || task.has_finished(Search::Selected, goal) {
-        return None;
-    }
-    let wanted_states =
-        if has_fallback_nodes(task) { FALLBACK_STATES } else { FIRST_BUDGET / SAMPLE_SHARE };
-    let budget = wanted_states.min(task.gap_search_states);
-    let selected = task.untried(Search::Selected, goal, budget);
-    let walks = task.untried(Search::Walks, goal, budget);
-    selected.or(walks)
+    let steps = if has_fallback_nodes(task) { FALLBACK_STEPS } else { STEPS };
+    task.untried(Search::Walks(None), goal, steps.min(task.gap_search_states))
 }
 
 /// Whether the optional search `plan` can be skipped without missing a violation, because the
 /// searches that a "holds" requires visit its runs too. That is true if `plan` adds no missed
 /// heartbeats, or if `goal` needs no search with missed heartbeats. Otherwise the next gap search
 /// (a search with missed heartbeats that precedes a "holds") must have at least the budget of
-/// states of `plan`. That gap search is a bounded one if `plan` has a bound on delays, and else a
-/// sampling one.
+/// states of `plan`. That gap search is a bounded one if `plan` has a bound on delays, and else the
+/// walks.
 pub(crate) fn includes(task: &Task, goal: Goal, plan: Plan) -> bool {
     let goes_beyond_scenario = plan.search.adds_heartbeats() && task.needs_heartbeats(goal);
     if !goes_beyond_scenario {
@@ -106,7 +97,7 @@ pub(crate) fn includes(task: &Task, goal: Goal, plan: Plan) -> bool {
     }
     let has_bound_on_delays = plan.search.delays().is_some();
     let next_gap_search =
-        if has_bound_on_delays { heartbeats(task, goal) } else { samples(task, goal) };
+        if has_bound_on_delays { heartbeats(task, goal) } else { walks(task, goal) };
     next_gap_search.is_some_and(|gap_search| plan.budget <= gap_search.budget)
 }
 
@@ -157,6 +148,6 @@ impl Task {
     /// and a restarted node's check of its disk. Either a limit has stopped such a search, or
     /// another one is due.
     pub(crate) fn lacks_gap_search(&self, goal: Goal) -> bool {
-        self.is_cut_short(goal) || heartbeats(self, goal).is_some() || samples(self, goal).is_some()
+        self.is_cut_short(goal) || heartbeats(self, goal).is_some() || walks(self, goal).is_some()
     }
 }

@@ -6,17 +6,25 @@
 
 use super::goal::Goal;
 use crate::cluster_model::RealPuts;
-use crate::cluster_model::{Action, ClusterModel, Puts};
-use crate::scenario::{FaultCounts, Property};
+use crate::cluster_model::{Action, Bound, ClusterModel};
+use crate::scenario::FaultCounts;
 use crate::search::{Exploration, Stopped};
 use std::time::Duration;
 
 /// A kind of search, which is defined by the set of runs (sequences of steps) that it visits.
-/// `checker/README.md` has the details.
+/// `checker/README.md` has the details. If the goals of one row of the schedule ask for different
+/// searches, the first of this list begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Search {
     /// All runs that the scenario allows.
     Full,
+    /// All runs with at most this many delays. A delay is one deviation from the default order of
+    /// events, such as a late message, or background work that starts before its turn.
+    Delays(u8),
+    /// Like `Delays`, but nodes also notice a silent peer by its missed heartbeats.
+    Heartbeats(u8),
+    /// All runs within a bound that allows any number of delays, but only some kinds.
+    Within(Bound),
     /// The coarse abstraction, which follows one request at a time. The parameter says which puts
     /// it follows message by message. It only guesses the results of the other puts.
     Coarse(RealPuts),
@@ -26,32 +34,9 @@ pub(crate) enum Search {
     /// belongs to no client request) arrives many times. Some of these runs are impossible in the
     /// scenario.
     Repeating,
-    /// The real runs that use the same contact nodes and faults as a [`Candidate`] (an
-    /// abstraction's counterexample, which may be impossible). The parameters are its property and
-    /// its faults.
-    Candidate(Property, Option<FaultCounts>),
-    /// Random walks through real runs that resemble a [`Candidate`] (an abstraction's
-    /// counterexample, which may be impossible). The parameters are its property and its faults.
-    CandidateWalks(Property, Option<FaultCounts>),
-    /// All runs with at most this many delays. A delay is one deviation from the default order of
-    /// events, such as a late message, or background work that starts before its turn.
-    Delays(u8),
-    /// Like `Delays`, but nodes also notice a silent peer by its missed heartbeats.
-    Heartbeats(u8),
-    /// The runs of a layout change with one delay, fixed contact nodes and no faults.
-    SmallChange,
-    /// The runs in which requests between nodes may be late, but their responses arrive at once.
-    Selected,
-    /// Random walks through the runs of `Selected`.
-    Walks,
-    /// Random walks that begin at the last put, after the earlier requests have ended without a
-    /// fault.
-    LastPutWalks,
-    /// The runs in which one message at a time is late. They can show a cycle that never converges.
-    Livelocks,
-    /// The runs in which background work, such as gossip, starts in any order. They can show a race
-    /// between the layout changes that two operators propose.
-    Races,
+    /// Random walks with at most these faults. Without that limit, they have all faults of the
+    /// scenario, and missed heartbeats.
+    Walks(Option<FaultCounts>),
     /// No new runs: this search replays the runs that were found for other goals.
     OtherRuns,
 }
@@ -110,15 +95,10 @@ impl Run {
     }
 }
 
-/// A counterexample of an abstraction. It may be impossible in the real model, so it only guides
-/// the search for a real counterexample.
+/// A counterexample of an abstraction. It may be impossible in the real model, so it only gives
+/// the walks more steps to find a real one.
 pub(crate) struct Candidate {
     pub(crate) goal: Goal,
-    /// For each step of the abstraction, the main action of the real model that the step stands
-    /// for.
-    pub(crate) outline: Vec<Action>,
-    /// For each node, the puts that the node never gets in this candidate.
-    pub(crate) withheld: Vec<Puts>,
     /// The faults that this counterexample uses. It is `None` for the coarse abstraction, which
     /// follows one request at a time. That abstraction guesses the results of the other requests,
     /// and so cannot tell which faults they need.
@@ -161,15 +141,8 @@ impl Search {
             Search::Coarse(_) => "coarse",
             Search::Abstraction => "abstraction",
             Search::Repeating => "repeating",
-            Search::Candidate(..) => "candidate",
-            Search::CandidateWalks(..) => "candidate-walks",
-            Search::Delays(_) => "delays",
-            Search::Heartbeats(_) => "heartbeats",
-            Search::SmallChange => "small-change",
-            Search::Selected => "selected",
-            Search::Walks | Search::LastPutWalks => "walks",
-            Search::Livelocks => "livelocks",
-            Search::Races => "races",
+            Search::Delays(_) | Search::Heartbeats(_) | Search::Within(_) => "bounded",
+            Search::Walks(_) => "walks",
             Search::OtherRuns => "other-runs",
         }
     }
@@ -183,20 +156,25 @@ impl Search {
         }
     }
 
+    /// Returns the bound that selects the runs of a bounded search, and `None` for any other.
+    pub(crate) fn bound(self) -> Option<Bound> {
+        match self {
+            Search::Within(bound) => Some(bound),
+            _ => self.delays().map(Bound::Delays),
+        }
+    }
+
     pub(crate) fn is_abstract(self) -> bool {
         matches!(self, Search::Coarse(_) | Search::Abstraction)
     }
 
     pub(crate) fn is_random(self) -> bool {
-        matches!(self, Search::CandidateWalks(..) | Search::Walks | Search::LastPutWalks)
+        matches!(self, Search::Walks(_))
     }
 
     /// Whether the search includes missed heartbeats, which the scenario itself does not allow.
     pub(crate) fn adds_heartbeats(self) -> bool {
-        use Search::{CandidateWalks, Heartbeats, LastPutWalks, Selected, Walks};
-        // `CandidateWalks(_, None)` follows a counterexample whose faults are unknown. That comes
-        // from the coarse abstraction (one request at a time), which includes missed heartbeats.
-        matches!(self, CandidateWalks(_, None) | Heartbeats(_) | Selected | Walks | LastPutWalks)
+        matches!(self, Search::Heartbeats(_) | Search::Walks(None))
     }
 }
 

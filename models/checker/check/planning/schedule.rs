@@ -1,7 +1,6 @@
 //! Chooses the next search of a task (a group of goals in one placement of the keys). The schedule
 //! is the table [`TABLE`], and the first of its rows that wants a search gets it. `rows.rs` says
-//! why each row exists. The two rows of `gap_searches.rs` add the runs with missed heartbeats,
-//! without which a "holds" would be wrong for real nodes.
+//! why each row exists.
 //!
 //! This file also lists the rounds of a check, each with its budget, and tells when a quick check
 //! has done enough. Budgets count states, and not time. So without a time limit, each machine makes
@@ -43,27 +42,18 @@ const ALL_MODES: &[Mode] = &[Usual, Suite, Saved, Bounded, Unreduced, OtherEngin
 /// search.
 #[rustfmt::skip]
 const TABLE: &[Row] = &[
-    ("shortest",         Found,   &[Opening, Rounds],       &[Usual],                           rows::shortest),
-    ("first",            Open,    &[Opening, Rounds],       &[Usual, Suite, Saved, Unreduced],  rows::first),
-    ("no-delay",         Open,    &[Opening],               &[Usual, Bounded],                  rows::no_delay),
-    ("first-walks",      Open,    &[Opening],               &[Usual],                           rows::first_walks),
-    ("small-change",     Open,    &[Opening],               &[Usual, Bounded],                  rows::small_change),
-    ("candidates",       Open,    &[Opening, Rounds, Last], &[Usual, Suite, Saved],             rows::candidates),
-    ("coarse",           Open,    &[Opening, Rounds, Last], &[Usual],                           rows::coarse),
-    ("last-put",         Open,    &[Opening],               &[Usual],                           rows::last_put),
-    ("abstraction",      Open,    &[Rounds, Last],          &[Usual, Suite, Saved],             rows::abstraction),
-    ("first-on-actors",  Open,    &[Rounds],                &[OtherEngine],                     rows::first_on_actors),
-    ("repeating",        Open,    &[Rounds],                &[Usual, OtherEngine],              rows::repeating),
-    ("delays",           Open,    &[Rounds],                &[Usual, Suite, Saved],             rows::delays),
-    ("within-bound",     Open,    &[Rounds, Last],          &[Bounded],                         rows::within_bound),
-    ("heartbeats",       Open,    &[Rounds],                &[Usual, Suite, Saved, Bounded],    rows::heartbeats),
-    ("extra-heartbeats", Covered, &[Rounds, Last],          ALL_MODES,                          |input| gap_searches::heartbeats(input.task, input.goal)),
-    ("extra-coarse",     Covered, &[Rounds, Last],          &[Usual],                           rows::extra_coarse),
-    ("full",             Open,    &[Rounds, Last],          &[Usual, Suite, Saved, Unreduced, OtherEngine], rows::full),
-    ("extra-samples",    Covered, &[Rounds, Last],          ALL_MODES,                          |input| gap_searches::samples(input.task, input.goal)),
-    ("probes",           Open,    &[Rounds],                &[Usual, Suite, Saved],             rows::probes),
-    ("livelocks",        Open,    &[Rounds],                &[Usual, Suite, Saved],             rows::livelocks),
-    ("races",            Open,    &[Rounds],                &[Usual, Suite, Saved],             rows::races),
+    ("shortest",        Found,   &[Opening, Rounds],       &[Usual],                          rows::shortest),
+    ("first",           Open,    &[Opening, Rounds],       &[Usual, Suite, Saved, Unreduced], rows::first),
+    ("no-delay",        Open,    &[Opening],               &[Usual, Bounded],                 rows::no_delay),
+    ("walks",           Open,    &[Opening, Rounds, Last], &[Usual, Suite, Saved],            rows::walks),
+    ("coarse",          Open,    &[Opening, Rounds, Last], &[Usual],                          rows::coarse),
+    ("abstraction",     Open,    &[Rounds, Last],          &[Usual, Suite, Saved],            rows::abstraction),
+    ("first-on-actors", Open,    &[Rounds],                &[OtherEngine],                    rows::first_on_actors),
+    ("repeating",       Open,    &[Rounds],                &[Usual, OtherEngine],             rows::repeating),
+    ("bounded",         Open,    &[Rounds, Last],          &[Usual, Suite, Saved, Bounded],   rows::bounded),
+    ("gaps",            Covered, &[Rounds, Last],          ALL_MODES,                         rows::gaps),
+    ("full",            Open,    &[Rounds, Last],          &[Usual, Suite, Saved, Unreduced, OtherEngine], rows::full),
+    ("slow-bounds",     Open,    &[Rounds],                &[Usual, Suite, Saved],            rows::slow_bounds),
 ];
 
 /// Describes each row in one line. A test compares these lines with the table in `models/README.md`.

@@ -13,12 +13,10 @@ use crate::check::planning::record::{Candidate, End, Plan, Record, Run, Search};
 use crate::check::planning::storage::{OtherEngine, explore};
 use crate::check::{CheckError, Deadline, Gap};
 use crate::cluster_model::{
-    Abstraction, Action, Bound, Bounded, ClusterModel, Narrowed, Orders, Packed, PremiseError,
+    Abstraction, Action, Bounded, ClusterModel, Packed, PremiseError, Walker,
 };
-use crate::cluster_model::{
-    coarse, premise_marks, walk_from_last_put, walk_withholding, withheld_puts,
-};
-use crate::scenario::{Fault, FaultCounts, Property};
+use crate::cluster_model::{coarse, premise_marks};
+use crate::scenario::{FaultCounts, Property};
 use crate::search::{Exploration, Limits, Progress, Stopped, Threads};
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -72,7 +70,6 @@ impl<'a> Searcher<'a> {
                 self.conclude(model, &found, SAME_END_FOR_ALL);
             }
             (None, Search::Coarse(_) | Search::Abstraction) => self.abstraction(),
-            (None, Search::SmallChange) => self.small_change(),
             #[cfg(feature = "stateright")]
             (None, Search::Repeating) => self.repeating(),
             // All remaining searches visit real runs, either on Stateright actors or on our model.
@@ -112,13 +109,16 @@ impl<'a> Searcher<'a> {
         // the user's scenario does not. If the search has found a counterexample, look for one
         // without that addition too, and record it first, because it is easier to understand.
         let has_added_disk_check = model.scenario() != self.task.model.scenario();
-        if has_added_disk_check && !refuted.is_empty() {
+        if let Some(bound) = search.bound()
+            && has_added_disk_check
+            && !refuted.is_empty()
+        {
             let plain = self.caches.space(
                 self.task,
                 self.query.past.as_deref(),
                 Extras { disk_check: false, ..extras },
             );
-            let bounded = Bounded::new(&plain.packed, bound(search));
+            let bounded = Bounded::new(&plain.packed, bound);
             let found_in_plain =
                 bounded.search_for(&refuted, self.is_every_way(), self.limits(), self.progress);
             self.conclude(&plain.model, &found_in_plain, SAME_END_FOR_ALL);
@@ -180,22 +180,21 @@ impl<'a> Searcher<'a> {
             is_over_budget |= !is_saved && would_take_all(plan, now, self.deadline.limits);
             !is_over_budget
         };
-        let (found, ended) = if plan.search == Search::Full {
-            let found = if is_saved {
+        let (found, ended) = if let Some(bound) = plan.search.bound() {
+            let space = Bounded::new(whole, bound);
+            let (found, ended) = space.search_each(&properties, every_way, limits, report);
+            (found, Some(ended))
+        } else {
+            let found = if let Search::Walks(faults) = plan.search {
+                // An attempt with more steps takes other walks than the earlier ones.
+                let walker = Walker { whole, faults, seed: plan.budget };
+                walker.walk(&properties, plan.budget, limits, report)
+            } else if is_saved {
                 storage.resume(whole, model, limits, report)?
             } else {
                 explore((whole, disk), &properties, every_way, limits, report)
             };
             (whole.unpacked(found), SAME_END_FOR_ALL)
-        } else if let Some(found) =
-            search_narrowed(self.query, task, self.record, whole, &properties, limits, report)
-        {
-            (found, SAME_END_FOR_ALL)
-        } else {
-            // All remaining searches have a bound on delays or on late messages.
-            let space = Bounded::new(whole, bound(plan.search));
-            let (found, ended) = space.search_each(&properties, every_way, limits, report);
-            (found, Some(ended))
         };
         self.count_real_runs(&found, whole, new_probes(), limits);
         if is_over_budget {
@@ -322,12 +321,10 @@ impl<'a> Searcher<'a> {
         for &goal in &self.record.asked {
             let stand_in = Abstraction::stand_in(goal.flag());
             for (_, steps) in found.refuted.iter().filter(|(refuted, _)| *refuted == stand_in) {
-                let (outline, faults) = space.outline(steps);
                 // The coarse abstraction follows one request at a time and guesses the results of
                 // others, so it cannot tell which faults a real run needs.
-                let faults = if search == Search::Abstraction { Some(faults) } else { None };
-                let withheld = withheld_puts(&space, steps);
-                self.record.candidates.push(Candidate { goal, outline, withheld, faults });
+                let faults = (search == Search::Abstraction).then(|| space.faults_of(steps));
+                self.record.candidates.push(Candidate { goal, faults });
             }
             let is_open = every_way || found.trace(stand_in).is_none();
             if found.stopped.is_none() && is_open {
@@ -432,67 +429,6 @@ impl<'a> Searcher<'a> {
     }
 }
 
-/// Executes the search that `record` plans, if it is a guided or random search. Returns `None` for
-/// any other kind of search.
-///
-/// These searches visit only runs of `whole` in which responses arrive at once. A guided search may
-/// also restrict the faults, and the nodes that the clients contact.
-fn search_narrowed(
-    query: &Query<'_>,
-    task: &Task,
-    record: &Record,
-    whole: &Packed,
-    properties: &[Property],
-    limits: Limits,
-    report: &mut dyn FnMut(&Progress) -> bool,
-) -> Option<Found> {
-    let narrowed = |calls, faults| Narrowed { whole, orders: Orders::Prompt, calls, faults };
-    let any_contacts = None;
-    // Allow all faults of the scenario, and any number of suspicions after missed heartbeats.
-    let mut all_faults = task.model.scenario().faults.budgets;
-    all_faults[Fault::Suspicion] = u8::MAX;
-    let unguided = narrowed(any_contacts, all_faults);
-    // A candidate is a counterexample of an abstraction, and may be impossible. It guides the
-    // search for a real counterexample. The plan identifies the candidate by its faults.
-    let candidate = |faults| {
-        let mut candidates = query.unconfirmed(task, record.asked[0]);
-        candidates.find(|candidate| candidate.faults == faults)
-    };
-    let contacts = |faults| candidate(faults).map(|candidate| &candidate.outline[..]);
-    let steps = record.plan.budget;
-    let found = match record.plan.search {
-        Search::Candidate(_, faults) => {
-            let guided = narrowed(contacts(faults), faults.unwrap_or(all_faults));
-            // One real counterexample is enough. Do not seek one for each minimal set of faults.
-            let every_way = false;
-            guided.in_memory(properties, every_way, limits, report)
-        }
-        Search::CandidateWalks(_, Some(faults)) => {
-            narrowed(any_contacts, faults).walk(properties, steps, limits, report)
-        }
-        // The guiding counterexample (the candidate) comes from the coarse abstraction, which
-        // follows one request at a time and cannot name the faults. So the walks instead keep from
-        // each node the puts that the node never gets in the candidate.
-        Search::CandidateWalks(_, None) => {
-            let unknown_faults = None;
-            let withheld = candidate(unknown_faults).map_or(&[][..], |guide| &guide.withheld);
-            let guided = (&narrowed(contacts(unknown_faults), all_faults), withheld);
-            walk_withholding(guided, properties, steps, limits, report)
-        }
-        Search::Selected => {
-            let every_way = query.aim == Aim::EveryWay;
-            unguided.in_memory(properties, every_way, limits, report)
-        }
-        Search::Walks => unguided.walk(properties, steps, limits, report),
-        // Unlike the other searches, this one returns actions that need no unpacking.
-        Search::LastPutWalks => {
-            return Some(walk_from_last_put(&unguided, properties, steps, limits, report));
-        }
-        _ => return None,
-    };
-    Some(whole.unpacked(found))
-}
-
 /// Replays `run`, and returns how many faults of each kind it has.
 fn faults_of(model: &ClusterModel, run: &[Action]) -> FaultCounts {
     let last_state = run.iter().fold(model.initial(), |state, action| model.step(&state, action));
@@ -515,15 +451,4 @@ fn would_take_all(plan: Plan, now: &Progress, limits: Limits) -> bool {
         plan.search == Search::Full && plan.budget <= allowed_states.div_ceil(2);
     let three_quarters = allowed_states - allowed_states / 4;
     should_leave_half && now.unique + successors > three_quarters
-}
-
-/// Returns the bound with which the model restricts the runs of a bounded `search`.
-fn bound(search: Search) -> Bound {
-    match search.delays() {
-        Some(delays) => Bound::Delays(delays),
-        // No step overtakes a message, but background work such as gossip starts in any order.
-        None if search == Search::Races => Bound::Late(0),
-        // The search for livelocks: each step may overtake one message.
-        None => Bound::LateInTurns(1),
-    }
 }

@@ -2,14 +2,13 @@
 //! [`Report`] and [`Decision`]. Also lists each search as a `Searched`, for `--verbose` and
 //! `--json`.
 
-use super::small_change::Omitted;
 use crate::check::planning::budgets::UNLIMITED;
 use crate::check::planning::goal::{Goal, mechanisms};
 use crate::check::planning::placed_models::PlacedModels;
 use crate::check::planning::query::{GoalGroup, Query, Task};
 use crate::check::planning::record::{End, Record, Run, Search};
 use crate::check::space::SearchSpace;
-use crate::check::{Cleared, Decision, Finding, Method, Report, Runs, Status};
+use crate::check::{Cleared, Decision, Finding, Gap, Method, Report, Runs, Status};
 use crate::cluster_model::model_like;
 use crate::cluster_model::{Action, Class, ClusterModel, ModelError};
 use crate::scenario::Property;
@@ -122,7 +121,7 @@ impl Query<'_> {
     }
 
     /// Converts `run` to a trace that names its goal.
-    fn trace(&self, run: &Run, found_by: Method) -> Result<Trace, ModelError> {
+    pub(super) fn trace(&self, run: &Run, found_by: Method) -> Result<Trace, ModelError> {
         let plain = |model: &ClusterModel| Trace::new(model, None, &run.actions);
         let mut trace = match run.goal {
             Goal::Violation(property) | Goal::Lemma(property) => {
@@ -223,18 +222,7 @@ impl Query<'_> {
                 Some(delays) if delays > 0 && runs == Runs::None => Some(delays),
                 _ => None,
             };
-            let mut small_searches = task.attempts(Search::SmallChange, goal);
-            let small_change = if small_searches.any(|record| record.cleared.contains(&goal)) {
-                Some(Omitted::of(task.model.scenario()))
-            } else {
-                None
-            };
-            Cleared {
-                placement: task.model.placement(),
-                runs,
-                delays_without_heartbeats,
-                small_change,
-            }
+            Cleared { placement: task.model.placement(), runs, delays_without_heartbeats }
         })
     }
 
@@ -263,7 +251,7 @@ impl Query<'_> {
         // The deepest layer of a breadth-first search may be unfinished, so it does not count.
         let depth =
             least(Search::Full, |record| record.counts.progress.depth.saturating_sub(1).into());
-        let steps = least(Search::Walks, |record| record.counts.progress.generated);
+        let steps = least(Search::Walks(None), |record| record.counts.progress.generated);
         Some((depth as u32, steps))
     }
 
@@ -376,6 +364,8 @@ pub struct Searched {
     pub row: &'static str,
     /// The bound on delays, if the search has one.
     pub delays: Option<u8>,
+    /// Whether the search has added missed heartbeats to the scenario.
+    pub heartbeats: bool,
     /// The owners of the keys. `None` if all positions on the ring are alike.
     pub placement: Option<String>,
     /// The most states, or steps of random walks, that the schedule has allowed. `None` if
@@ -430,6 +420,8 @@ impl Searched {
             kind: plan.search.name(),
             row: plan.row,
             delays: plan.search.delays(),
+            heartbeats: plan.search.adds_heartbeats()
+                && Gap::Heartbeats.applies(task.model.scenario()),
             placement: task.model.placement(),
             budget: if plan.budget == UNLIMITED { None } else { Some(plan.budget) },
             states: if plan.search.is_random() { steps } else { record.states() },

@@ -32,7 +32,8 @@ pub(super) fn text(report: &Report) -> String {
 fn result(search: &Searched) -> String {
     let lists = [("a run", &search.refuted), ("no run", &search.cleared)].into_iter();
     let lists = lists.filter(|(_, names)| !names.is_empty());
-    lists.fold(search.end.into(), |text, (what, names)| {
+    let runs = if search.heartbeats { ", with missed heartbeats" } else { "" };
+    lists.fold(format!("{}{runs}", search.end), |text, (what, names)| {
         format!("{text}; {what} for {}", names.join(", "))
     })
 }
@@ -45,6 +46,7 @@ pub(super) fn json(report: &Report) -> Value {
             "kind": it.kind,
             "row": it.row,
             "delays": it.delays,
+            "heartbeats": it.heartbeats,
             "placement": it.placement,
             "budget": it.budget,
             "states": it.states,
