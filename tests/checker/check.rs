@@ -290,7 +290,9 @@ fn a_search_gets_further_on_disk() {
 
 #[test]
 fn a_limit_starts_no_check_of_another_scenario() {
-    let large = [QUESTION, &["--faults", "crashes=3,drops=3,timeouts=3"]].concat();
+    // No abstraction decides `refines`, so the limit leaves it open.
+    let asked = ["--property", "no-lost-write", "--property", "refines"];
+    let large = [QUESTION, &["--faults", "crashes=3,drops=3,timeouts=3"], &asked].concat();
     let (code, stdout, stderr) = run(&[&large[..], &["--max-states", "800", "--json"]].concat());
     assert_eq!(code, Some(2), "{stderr}");
     let line: Value = serde_json::from_str(&stdout).expect("one JSON object");
