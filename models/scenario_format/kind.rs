@@ -186,7 +186,7 @@ impl Kind {
             Kind::Fill | Kind::MakeRoom => may(Fault::FullDisk),
             Kind::Suspect => cluster.nodes > 1 && may(Fault::Suspicion),
             Kind::Expire => scenario.expiry.is_on(),
-            Kind::Omit => scenario.may_omit_a_write() && suspects,
+            Kind::Omit => scenario.may_omit_a_write() && (suspects || may(Fault::LostAnswer)),
             Kind::NewSession => {
                 let crash_forgets =
                     cluster.durability != Durability::Durable || faults.restored_disks;

@@ -146,7 +146,7 @@ const WORLDS: &[(&str, &str, &[&str], &str)] = &[
     (
         "two writers",
         "nodes=2 n=2 r=1 w=1 read-repair=\"blocking\"",
-        &["get k@0|put k@0", "put k@1|delete k@0"],
+        &["get k@0|put k@0", "put k@1|delete-blind k@0"],
         "w=2",
     ),
     (

@@ -199,7 +199,8 @@ fn no_limit_changes_an_outcome_or_a_property_about_the_future() {
 #[test]
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn no_limit_clears_a_bound_within_which_heartbeats_refute() {
-    let faults = "faults = { crashes = 1, disk-check = 'on' }";
+    // With a bound, no early walks find the run before the bounded searches do.
+    let faults = "faults = { crashes = 1, disk-check = 'on' }\nsearch.delays = 1";
     let large = scenario("nodes = 4, n = 3, r = 2, w = 2", "put cart@1, get cart", faults);
     assert!(is_refuted_within(&large, Property::ReadYourWrites, 1));
     stop_everywhere(&Scenario { expect: vec![(Property::ReadYourWrites, None)], ..large });

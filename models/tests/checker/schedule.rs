@@ -25,7 +25,7 @@ fn up_to(states: u64) -> Limits {
 fn refuter(scenario: Scenario, property: Property) -> &'static str {
     let report = Check::new(&asking(scenario, property)).quick().run().unwrap();
     assert!(report.finding(property.name()).unwrap().trace.unwrap().refutes());
-    report.searches().iter().find(|it| it.refuted == [property.name()]).unwrap().row
+    report.searches().iter().find(|search| search.refuted == [property.name()]).unwrap().row
 }
 
 fn states_of(report: &Report, kinds: &[&str]) -> u64 {
@@ -283,8 +283,11 @@ fn a_bound_without_heartbeats_says_what_it_leaves_out() {
     // Count the states that the check visits before its search with heartbeats, so that the second
     // check below can be stopped there. Skip the first search, a short try: the progress reports do
     // not count it, because a longer try repeats it.
-    let before =
-        longer.searches().iter().skip(1).take_while(|it| !it.heartbeats || it.kind == "walks");
+    let before = longer
+        .searches()
+        .iter()
+        .skip(1)
+        .take_while(|search| !search.heartbeats || search.kind == "walks");
     let states: u64 = before.filter(|it| it.kind != "walks").map(|it| it.states).sum();
     let report = Check::new(&reaping).limits(up_to(80_000));
     let report = report.progress(|it| it.unique <= states).run().unwrap();

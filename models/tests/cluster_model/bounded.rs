@@ -139,10 +139,13 @@ fn the_two_bounds_miss_only_wrong_answers_of_a_cluster_that_stands_still() {
             Bound::Late(1),
             Bound::Delays(3),
         ];
-        !bounds.into_iter().any(|bound| counterexample(&model, *property, bound))
+        let is_found =
+            |model: &_| bounds.into_iter().any(|bound| counterexample(model, *property, bound));
+        // Some verdicts of the suite need the waits of a restarted node.
+        !is_found(&model) && !model.checking_disks().is_some_and(|waiting| is_found(&waiting))
     });
     // The few counterexamples that these bounds miss need many late messages at once, or missed
-    // heartbeats. A different search, which tries selected message orders, finds them.
+    // heartbeats. The walks find them.
     assert!((1..10).contains(&known.len()), "{} are missed", known.len());
     for (name, scenario, property) in known {
         assert!(scenario.membership.is_none() && !scenario.cluster.reap, "{name}: {property}");

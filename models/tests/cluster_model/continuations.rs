@@ -335,8 +335,7 @@ impl Oracle {
         let mut place = 0;
         while let Some(state) = states.get(place).cloned() {
             for action in self.model.actions(&state) {
-                let is_fresh = |client| client == self.fresh;
-                if matches!(&action, Action::Call { client, .. } if is_fresh(*client)) {
+                if action.client() == Some(self.fresh) {
                     continue;
                 }
                 let next = self.model.step(&state, &action);

@@ -122,6 +122,18 @@ pub(super) fn failed(run: &Run, fact: &Value) -> Checked {
                 && fact["node"] == request.node.0
                 && is_unsent == (kind == "not-sent")
         }
+        "omitted" => {
+            let (client, _) = request.name.split_once('.').expect("a request's name");
+            let is_failed_get = |get: &&Request| {
+                let has_result =
+                    get.answer.as_ref().is_some_and(|(_, answer)| returned(answer).is_some());
+                get.name.starts_with(&format!("{client}.")) && get.op == "get" && !has_result
+            };
+            let mut failed_gets = run.requests.values().filter(is_failed_get);
+            matches!(action, Action::Omit(_))
+                && request.sent.is_none()
+                && failed_gets.any(|get| get.key == request.key)
+        }
         "answer-lost" => request.sent == Some(step) && matches!(action, Action::LoseAnswer { .. }),
         _ => return failed_with_answer(run, fact, request, step),
     };

@@ -1,8 +1,10 @@
 //! Extracts from a trace the information that the checks of facts need: the clients' requests,
 //! which write overwrote which, and which nodes store each write.
 
+use super::fields::roles;
 use dynamo_models::cluster_model::{Action, State, client_of};
 use dynamo_models::scenario::Op;
+use dynamo_models::scenario::Schedule;
 use dynamo_models::trace::{Event, Flight, Step, Trace};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
 use dynamo_protocol::message::{Answer, AnyLayout, Message};
@@ -89,6 +91,9 @@ impl Run {
                 Action::GiveUp { client, node } => {
                     run.begin(*client, index(*client), *node).given_up = Some(step);
                 }
+                Action::Omit(client) => {
+                    run.begin(*client, index(*client), NodeId(0));
+                }
                 _ => {}
             }
             for event in &it.events {
@@ -137,7 +142,8 @@ impl Run {
         if self.is_last_writer_wins() && op != "get" {
             let is_stored = |it: &&Request| matches!(it.answer, Some((_, Answer::Stored { .. })));
             let stored = self.requests.values().filter(is_stored).filter(|it| it.key == key);
-            overwrote.extend(stored.map(|it| it.name.clone()));
+            let earlier = stored.filter(|write| self.has_surely_ended(write, client));
+            overwrote.extend(earlier.map(|write| write.name.clone()));
         }
         for write in overwrote.clone() {
             overwrote
@@ -148,6 +154,21 @@ impl Run {
         let (sent, answer, given_up) = (None, None, None);
         let new = Request { name, op, key, value, node, sent, answer, given_up, overwrote };
         self.requests.entry(new.name.clone()).or_insert(new)
+    }
+
+    /// Whether the client of the acknowledged `write` must have its answer when `caller` begins a
+    /// request. If one replica has sufficed, the answer may be under way until that client goes on.
+    fn has_surely_ended(&self, write: &Request, caller: usize) -> bool {
+        let scenario = self.trace.model.scenario();
+        let (client, number) = write.name.split_once('.').expect("a request's name");
+        let next = format!("{client}.{}", number.parse::<usize>().expect("a number") + 1);
+        let needed_several = matches!(&write.answer,
+            Some((_, Answer::Stored { replicas })) if roles(replicas).len() > 1);
+        needed_several
+            || client == format!("c{caller}")
+            || self.requests.contains_key(&next)
+            || scenario.schedule == Schedule::Sequential
+            || !(scenario.setup.is_empty() && scenario.past.is_empty())
     }
 
     pub(super) fn is_last_writer_wins(&self) -> bool {

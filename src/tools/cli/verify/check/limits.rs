@@ -31,8 +31,10 @@ fn brief(args: &CheckArgs, report: &Report) -> String {
     if scenario.search.delays.is_some() {
         text += " A delay is a late message or timer.";
     }
+    if let Some(sentence) = report.bounded_parts() {
+        text += &format!(" {sentence}");
+    }
     let mut lines = vec![hanging("", &text)];
-    lines.extend(report.bounded_parts().map(|line| hanging("", &line)));
     lines.extend(rows(report, |label| match label {
         Label::Clocks | Label::Stamps => true,
         Label::Note | Label::More => args.question.has_config(),
