@@ -48,7 +48,16 @@ fn passes_of(
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn coverage_adds_up_and_keeps_to_the_budgets() {
     let mut taken = Vec::new();
-    for (name, model, found) in passes_of(suite_up_to(SMALL)) {
+    // No small scenario of the suite has a late put, or repeats the check of a disk.
+    let mut restart = crate::scenario(
+        "nodes = 2, n = 2, r = 1, w = 1, quorum = 'strict', anti-entropy = 'off'",
+        "put k@0",
+        "faults = { crashes = 1, drops = 1, disk-check = 'on' }\nexpect.no-lost-write = '?'",
+    );
+    restart.faults.doubtful_puts_are_late = true;
+    let mut scenarios = suite_up_to(SMALL);
+    scenarios.push(("restart".into(), restart));
+    for (name, model, found) in passes_of(scenarios) {
         let all = found.coverage.all();
         assert_eq!(all.steps, found.progress.generated, "{name}: steps");
         assert_eq!(all.new, found.progress.unique - 1, "{name}: new states");

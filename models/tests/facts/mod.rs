@@ -172,7 +172,16 @@ static DRAWN: LazyLock<Vec<Cause>> = LazyLock::new(|| {
         "put k@0, put k@1, get k@2 r=one",
         "faults.skewed-clocks = 'on'\nexpect.regular = '?'",
     );
-    let scenarios = thinned(drawn::scenarios().take(500)).chain([("skewed".into(), skewed)]);
+    // The shortest way to fail a request is usually a dead contact, or a refusal after a lost disk.
+    // Two more scenarios need a crash in the middle of a put, and a lost copy.
+    let pair = "nodes=2, n=2, r=1, w=2, quorum='strict', anti-entropy='off'";
+    let line = "faults.crashes = 1\noutcomes.'c0.1 = unanswered, c0.2 = v1' = '?'";
+    let unanswered = crate::scenario(pair, "put k@0, get k@1", line);
+    let lost =
+        crate::scenario(pair, "put k@0", "faults.disk-losses = 2\nexpect.no-lost-write = '?'");
+    let written = [("skewed", skewed), ("unanswered", unanswered), ("lost", lost)];
+    let written = written.map(|(name, scenario)| (name.into(), scenario));
+    let scenarios = thinned(drawn::scenarios().take(500)).chain(written);
     scenarios.flat_map(|(text, scenario)| causes(&text, &scenario, 600)).collect()
 });
 

@@ -3,8 +3,7 @@
 
 use super::fields::roles;
 use dynamo_models::cluster_model::{Action, State, client_of};
-use dynamo_models::scenario::Op;
-use dynamo_models::scenario::Schedule;
+use dynamo_models::scenario::{Op, Schedule};
 use dynamo_models::trace::{Event, Flight, Step, Trace};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
 use dynamo_protocol::message::{Answer, AnyLayout, Message};
