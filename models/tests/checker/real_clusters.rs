@@ -88,6 +88,15 @@ fn a_refusal_and_a_stale_read_can_come_in_one_run() {
     assert!(is_possible(cluster, clients, "faults.disk-losses = 1", line));
 }
 
+/// The get of n2 reaches n0 after the partition, but n0 has had no answer from n2 yet.
+#[test]
+fn a_node_refuses_a_put_although_the_silent_peer_has_sent_a_request() {
+    let cluster = "nodes = 3, n = 3, r = 2, w = 3, quorum = 'strict', anti-entropy = 'off', read-repair = 'off'";
+    let line = "c0.1 = timed-out, c0.2 = v1, c0.3 = refused, c0.4 = none";
+    let clients = "put k@2, get k@2, put k@0, get k@1";
+    assert!(is_possible(cluster, clients, "faults.partitions = 1\nfaults.late-puts = 'off'", line));
+}
+
 /// The node loses its disk between the two puts, and forgets the session of the first.
 #[test]
 fn the_order_of_the_clients_in_the_file_changes_no_verdict() {

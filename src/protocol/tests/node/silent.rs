@@ -3,7 +3,8 @@
 use dynamo_fixtures::*;
 use dynamo_protocol::door::{Input, Timer};
 use dynamo_protocol::ids::NodeId;
-use dynamo_protocol::message::{Answer, Refusal};
+use dynamo_protocol::message::{Answer, AnyLayout, Refusal};
+use dynamo_protocol::versions::Incarnation;
 
 fn told(setup: Setup, input: fn(NodeId) -> Input, peers: &[u64]) -> Host {
     let mut n0 = setup.node(0);
@@ -41,4 +42,11 @@ fn a_peer_is_silent_only_as_long_as_it_is_suspected() {
     n0.hear(1, replicated(99));
     n0.fire(Timer::Retry(NodeId(2)));
     assert!(n0.node.silent().is_empty());
+}
+
+#[test]
+fn only_an_answer_ends_the_silence_of_a_peer() {
+    let mut n0 = told(USUAL, Input::Silent, &[1, 2]);
+    n0.hear(1, AnyLayout::AskMark { life: Incarnation(0) }.into());
+    assert_eq!(answers(&n0.ask(put(1, "a"))), [Answer::Refused(Refusal::Busy)]);
 }

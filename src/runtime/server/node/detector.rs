@@ -120,8 +120,8 @@ impl Server {
     }
 
     /// Tells the core which members do not answer pings or are shutting down. Call this after each
-    /// frame. The core stops suspecting a member when it gets any message from that member, but it
-    /// may also drop an answer that the detector has counted.
+    /// frame. The core stops suspecting a member after a while, or at a message from it. It may also
+    /// drop an answer that the detector has counted.
     pub(super) fn renew_suspicions(&mut self) {
         let has_answered =
             |member: &NodeId| self.detector.reported.contains(member) && !self.is_silent(*member);

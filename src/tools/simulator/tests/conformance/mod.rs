@@ -36,7 +36,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZero;
 
 /// Seeds that have found a wrong verdict. Every run of the test tries them too.
-const PINNED: [u64; 7] = [100_506, 200_105, 200_318, 300_548, 910_367, 910_728, 912_024];
+const PINNED: [u64; 8] = [100_506, 200_105, 200_318, 300_548, 552_255, 910_367, 910_728, 912_024];
 
 /// The number of seeds that `cargo test` tries, and that a thorough run tries.
 const QUICK_SEEDS: u64 = 140;
