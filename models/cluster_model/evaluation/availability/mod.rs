@@ -30,7 +30,7 @@ use crate::state::{
 };
 use dynamo_engine::Known;
 use dynamo_properties::bounded_history::{Ghost, Puts};
-use dynamo_protocol::door::{Effect, Effects};
+use dynamo_protocol::door::{Effect, Effects, Timer};
 use dynamo_protocol::ids::{NodeId, RequestId, Value};
 use dynamo_protocol::message::{Answer, Operation, Request};
 use dynamo_scenario::{Property, Quorum};
@@ -169,6 +169,18 @@ impl ClusterModel {
             violated: Violated::default(),
         };
         self.arriving(state, down).for_each(|hashed| configuration.put_in_flight(hashed));
+        // A running peer answers its next heartbeat, so no request may rely on its silence.
+        for node in state.nodes.iter().filter_map(|host| host.up()) {
+            for &peer in node.silent().iter().filter(|peer| !is_down(**peer)) {
+                let retry = Event::Timer(Timer::Retry(peer));
+                self.handle(
+                    &mut configuration,
+                    node.id(),
+                    &retry,
+                    &mut Driver::cached(&mut |_, _| {}),
+                );
+            }
+        }
         configuration
     }
 
