@@ -8,7 +8,7 @@ use crate::node::Node;
 /// Whether `node` has a put that another node has forwarded to it, and that is already answered. If
 /// so, [`forget_spent_origins`] would change `node`.
 pub fn has_spent_origin(node: &Node) -> bool {
-    let mut open = node.requests.open.values();
+    let mut open = node.requests.open.scan().values();
     open.any(
         |it| matches!(it, Pending::Put(put) if put.is_answered && put.origin != Origin::Client),
     )
@@ -19,7 +19,7 @@ pub fn has_spent_origin(node: &Node) -> bool {
 /// keeps the origin, because the state hashes in traces and journals of earlier releases include
 /// it.
 pub fn forget_spent_origins(node: &mut Node) {
-    for pending in node.requests.open.values_mut() {
+    for pending in node.requests.open.scan_mut() {
         if let Pending::Put(put) = pending
             && put.is_answered
         {
@@ -30,5 +30,5 @@ pub fn forget_spent_origins(node: &mut Node) {
 
 /// Removes the open request `id` from `node`, without sending an answer or cancelling a timer.
 pub fn forget_request(node: &mut Node, id: RequestId) {
-    node.requests.take(id);
+    node.requests.open.remove(id);
 }
