@@ -70,6 +70,8 @@ pub enum LocalEvent {
     Verify(Incarnation, ClientId),
     /// The node raises its rollback counter, see [`Input::Mark`].
     Mark,
+    /// The node records a clean stop, see [`Input::Stop`].
+    Stop,
     /// The node suspects this peer. See [`Input::Suspect`].
     Suspect(NodeId),
     /// This peer has missed its heartbeats. See [`Input::Silent`].
@@ -149,6 +151,7 @@ impl Actor for NodeActor {
                 vec![Input::Verify { life: incarnation, latest }]
             }
             LocalEvent::Mark => vec![Input::Mark],
+            LocalEvent::Stop => vec![Input::Stop],
             LocalEvent::Suspect(peer) => vec![Input::Suspect(peer)],
             LocalEvent::Silent(peer) => vec![Input::Silent(peer)],
             LocalEvent::Commands(commands) => commands.into_iter().map(Input::Operator).collect(),

@@ -4,7 +4,7 @@
 use serde::{Deserialize, Serialize};
 
 /// An upper bound on the number of kinds of action in a space.
-pub const KINDS: usize = 36;
+pub const KINDS: usize = 37;
 
 /// The step counts for one kind of action.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -79,6 +79,8 @@ named! {
         NewSession = "new-session",
         /// A client gives up on a put that the faults leave in doubt. The put stays in the network.
         LatePut = "late-put",
+        /// Fault: a node stops cleanly, which counts as a crash.
+        ShutDown = "shut-down",
         /// A timer fires that a user's variant of the protocol has set.
         Custom = "variant-timer",
     }
@@ -111,7 +113,7 @@ impl Kind {
     #[inline]
     pub const fn fault(self) -> Option<Fault> {
         match self {
-            Kind::Crash => Some(Fault::Crash),
+            Kind::Crash | Kind::ShutDown => Some(Fault::Crash),
             Kind::Drop => Some(Fault::Drop),
             Kind::Duplicate => Some(Fault::Duplicate),
             Kind::PrematureTimeout => Some(Fault::Timeout),
@@ -172,6 +174,13 @@ impl Kind {
             Kind::Reap => cluster.reap,
             Kind::Gossip | Kind::Settle | Kind::Order => changes,
             Kind::Crash => may(Fault::Crash),
+            // A clean stop is tried only where a restart can gain by it and be wrong: the node keeps
+            // its incarnation on a backup, or its write counters after buffered writes.
+            Kind::ShutDown => {
+                let may_lack_writes =
+                    faults.restored_disks || cluster.durability != Durability::Durable;
+                may(Fault::Crash) && faults.disk_check && may_lack_writes
+            }
             Kind::LoseDisk => may(Fault::DiskLoss),
             Kind::Flush => {
                 (cluster.durability != Durability::Durable || faults.restored_disks)

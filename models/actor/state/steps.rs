@@ -104,6 +104,7 @@ impl Steps {
             Event::Silent(peer) => local(LocalEvent::Silent(*peer)),
             Event::Expire(name) => local(LocalEvent::Expire(name.clone())),
             Event::Mark => local(LocalEvent::Mark),
+            Event::Stop => local(LocalEvent::Stop),
             Event::Commands(commands) => local(LocalEvent::Commands(commands.clone())),
             Event::Import(..) => unreachable!("only the abstraction imports"),
         };

@@ -1,12 +1,12 @@
 //! Restarts copies of a node, to test the code that runs at a start.
 //!
-//! A scenario allows only a few crashes, and has no clean stops. Without these copies, most states
-//! of a disk would never be followed by a start.
+//! A scenario allows only a few crashes. Without these copies, most states of a disk would never be
+//! followed by a start.
 
 use crate::rules::ClusterModel;
+use crate::state::Host;
 use crate::state::event::{Deviation, Event};
-use crate::state::{Host, Process};
-use dynamo_protocol::door::{Input, Start, Timer};
+use dynamo_protocol::door::{Start, Timer};
 use dynamo_protocol::ids::{ClientId, NodeId};
 use dynamo_protocol::store::{Record, RecordKey, Store as _};
 use dynamo_protocol::versions::Incarnation;
@@ -31,10 +31,8 @@ impl ClusterModel {
         if self.scenario().cluster.nodes == 1 {
             return None;
         }
-        let mut stopped = host.clone();
-        let Process::Up(node) = &mut stopped.process else { return None };
-        let id = node.id();
-        let _ = node.handle(Input::Stop);
+        let id = host.up()?.id();
+        let (stopped, _) = host.after(self.config(), &Event::Stop)?;
         let (flushed, _) = stopped.after(self.config(), &Event::Flush)?;
         let mut copy = self.restarted(&flushed, id)?;
         for event in [Event::Verify(UNUSED, ClientId(0)), Event::Timer(Timer::Verify)] {

@@ -159,7 +159,7 @@ fn their_runs_find_bugs_of_the_museum() {
 fn the_small_scenarios_refute_nothing() {
     let mut small = draws(1);
     small.retain(|draw| !draw.name().starts_with("pairs-") && !draw.name().starts_with("drawn-"));
-    assert_eq!(small.len(), 90);
+    assert_eq!(small.len(), 90 + 48);
     for draw in small.iter().step_by(if crate::is_thorough() { 1 } else { 9 }) {
         let sample = draw.test().sample;
         assert!(sample.refuted.is_none(), "{} refutes a property", draw.name());
@@ -178,7 +178,7 @@ fn statuses(scenario: &Scenario) -> Vec<Status> {
 fn no_run_of_one_procedure_after_another_loses_a_write() {
     let (changing, mut searched): (Vec<_>, Vec<_>) =
         pairs().into_iter().partition(|pair| pair.membership.is_some());
-    assert_eq!((changing.len(), searched.len()), (20, 17));
+    assert_eq!((changing.len(), searched.len()), (20, 19));
     if crate::is_thorough() {
         for mut pair in changing {
             pair.set_delays(1).unwrap();

@@ -17,6 +17,7 @@ pub(super) fn fault(run: &Run, fact: &Value) -> Checked {
             json!({"kind": "backup", "node": node.0})
         }
         Action::Crash(node) => json!({"kind": "crash", "node": node.0}),
+        Action::ShutDown(node) => json!({"kind": "shut-down", "node": node.0}),
         Action::Recover(node) if down_from_the_start(run).contains(node) => {
             json!({"kind": "return", "node": node.0})
         }

@@ -2,6 +2,7 @@
 
 use super::changes::{KINDS, Kind};
 use super::pairs::{self, Pair};
+use super::stages::{self, Midway};
 use super::{SCENARIOS, features, runs};
 use crate::cluster_model::ClusterModel;
 use crate::scenario::Scenario;
@@ -21,10 +22,12 @@ enum Source {
     Generator,
     Kind(&'static Kind),
     Pair(Pair),
+    Midway(Midway),
 }
 
 /// Lists the generated scenarios that one `dynamo check` tests. Those of `features.rs` and
-/// `changes.rs` alternate, and those of `pairs.rs` come last. Each `round` uses different seeds.
+/// `changes.rs` alternate, and those of `pairs.rs` and `stages.rs` come last. Each `round` uses
+/// different seeds.
 pub fn draws(round: u64) -> Vec<Draw> {
     let mut all = Vec::new();
     let seed_of = |number| round.wrapping_mul(SCENARIOS).wrapping_add(number);
@@ -35,6 +38,9 @@ pub fn draws(round: u64) -> Vec<Draw> {
     }
     for (pair, number) in pairs::all().into_iter().zip(0..) {
         all.push(Draw { source: Source::Pair(pair), seed: seed_of(number) });
+    }
+    for (midway, number) in stages::all().into_iter().zip(0..) {
+        all.push(Draw { source: Source::Midway(midway), seed: seed_of(number) });
     }
     all
 }
@@ -57,6 +63,7 @@ impl Draw {
             Source::Generator => "drawn",
             Source::Kind(kind) => kind.name,
             Source::Pair(_) => "pairs",
+            Source::Midway(_) => "stages",
         };
         format!("{name}-{}", self.seed)
     }
@@ -69,6 +76,7 @@ impl Draw {
             },
             Source::Kind(kind) => kind.scenario(self.seed),
             Source::Pair(pair) => pairs::scenario(pair),
+            Source::Midway(midway) => midway.scenario(),
         }
     }
 
@@ -85,6 +93,7 @@ impl Draw {
             Source::Generator => return runs::of_generated(&self.scenario(), self.seed),
             Source::Kind(kind) => kind.sample(self.seed),
             Source::Pair(pair) => pairs::sample(pair, self.seed),
+            Source::Midway(midway) => midway.sample(self.seed),
         };
         Tested { sample, stall: None }
     }

@@ -11,6 +11,7 @@
 //! | `runs.rs` | the random runs |
 //! | `stalls.rs` | whether a layout change ends without a member that is declared down |
 //! | `changes.rs` | small scenarios for the races of a layout change or a recovery |
+//! | `stages.rs` | small scenarios whose runs begin in each stage of each kind of layout change |
 //! | `pairs.rs` | scenarios with two operational events in a row, such as a crash and then a join |
 //! | `draws.rs` | the list of all generated scenarios, for `dynamo check` |
 
@@ -20,6 +21,7 @@ mod features;
 mod guarantees;
 mod pairs;
 mod runs;
+mod stages;
 mod stalls;
 
 pub use runs::{Sample, sample};

@@ -7,17 +7,19 @@
 //! is told about it, and *unnoticed* otherwise. A scenario can have only one of these two kinds, so
 //! no pair combines them.
 //!
+//! A clean stop is a first event too. It hits n0, which coordinates the puts, and its disk becomes
+//! the backup.
+//!
 //! Each node increases a *rollback counter* while it writes, and other nodes remember that counter.
-//! A node detects an old disk if a peer remembers a higher value than the disk has. If the second
-//! event is an unnoticed backup, some pairs also have a *lossy* form. There, the repair loses the
-//! one message that no timer repeats: the rollback counter that n0 sends along with the data for
-//! n1.
+//! A node detects an old disk if a peer remembers a higher value than the disk has. No timer repeats
+//! a message with that counter. So if the second event is an unnoticed backup, some pairs also have
+//! a form that loses such a message.
 
 use super::runs::{Sample, model_of, runs_of};
 use crate::scenario::Scenario;
 
 const RUNS: u64 = 40;
-/// The number of random runs for a pair whose repair loses a message. Such a scenario gets more
+/// The number of random runs for a pair that loses a message. Such a scenario gets more
 /// runs, because they are cheap and only few of them can show a bug.
 const LOSSY_RUNS: u64 = 400;
 
@@ -29,9 +31,10 @@ pub(super) enum Routine {
     UnnoticedBackup,
     Join,
     Leave,
+    CleanStop,
 }
 
-use Routine::{Crash, Join, Leave, LostDisk, NoticedBackup, UnnoticedBackup};
+use Routine::{CleanStop, Crash, Join, Leave, LostDisk, NoticedBackup, UnnoticedBackup};
 
 #[derive(Clone, Copy)]
 pub(super) struct Pair {
@@ -47,9 +50,10 @@ pub(super) fn all() -> Vec<Pair> {
             pairs.push(Pair { routines, is_lossy: false });
         }
     }
-    for first in [Crash, LostDisk, UnnoticedBackup] {
+    for first in [Crash, LostDisk, UnnoticedBackup, CleanStop] {
         pairs.push(Pair { routines: [first, UnnoticedBackup], is_lossy: true });
     }
+    pairs.push(Pair { routines: [CleanStop, UnnoticedBackup], is_lossy: false });
     pairs
 }
 
@@ -75,7 +79,7 @@ pub(super) fn scenario(Pair { routines: pair, is_lossy }: Pair) -> Scenario {
         if is_lossy { "a lost message, " } else { "" },
         pair[1],
         setup(pair, founders, is_lossy),
-        count(Crash) + count(NoticedBackup) + count(UnnoticedBackup),
+        count(Crash) + count(CleanStop) + count(NoticedBackup) + count(UnnoticedBackup),
         count(LostDisk),
     );
     // Expect `regular` only if a node is sure to detect that its disk is an old backup. The node
@@ -106,6 +110,16 @@ pub(super) fn sample(pair: Pair, seed: u64) -> Sample {
 /// second put, and then the first event with its repair.
 fn setup([first, second]: [Routine; 2], founders: usize, is_lossy: bool) -> Vec<&'static str> {
     let mut steps = vec!["call 0"];
+    if first == CleanStop {
+        steps.extend(["shut-down 0", "recover 0"]);
+        if is_lossy {
+            // A backup of the running node replaces that of the stop, and the rise of the rollback
+            // counter that follows it is lost.
+            steps.extend(["flush 0 late 1", "drop"]);
+        }
+        steps.push("call 0");
+        return steps;
+    }
     if matches!(first, NoticedBackup | UnnoticedBackup) || second == UnnoticedBackup {
         // A `flush` step saves the node's disk as its backup. With unnoticed backups, the node then
         // raises its rollback counter. If `is_lossy` is set, n1 flushes first, so both backups
@@ -122,6 +136,7 @@ fn setup([first, second]: [Routine; 2], founders: usize, is_lossy: bool) -> Vec<
         _ => &["crash 1", "recover 1"],
     });
     if is_lossy {
+        // The repair loses the rollback counter that n0 sends along with the data for n1.
         steps.extend(["exchange 1-0 late 1", "deliver 1", "drop"]);
     } else if matches!(
         (first, second),

@@ -154,7 +154,7 @@ fn wander(walk: &mut Walk<Packed>, rng: &mut Rng, dead: Option<u8>) {
 /// Continues the run under fair scheduling, without faults. If it enters a cycle in which the
 /// replicas never agree, the steps before this continuation are recorded as a counterexample to
 /// `converges`.
-fn settle(walk: &mut Walk<Packed>) {
+pub(super) fn settle(walk: &mut Walk<Packed>) {
     let (stem, (tail, is_lasso)) = (walk.actions.len(), walk.space.fair_steps(&walk.state));
     let (mut tail, converges) = (tail.into_iter(), number(Property::Converges));
     walk.follow(|walk| tail.next().filter(|_| walk.refuted.is_empty()));

@@ -195,9 +195,9 @@ impl ClusterModel {
         })
     }
 
-    /// Returns the fingerprint of the state that [`Self::with_down`] would build, without building
-    /// that state. The fingerprint includes everything that can change during the availability
-    /// test. `reaped` holds the tombstones that were garbage-collected since the test began.
+    /// Returns a fingerprint of everything in `state` that the availability test reads, with the
+    /// nodes in `down` left out. States with equal fingerprints give [`Self::with_down`] the same
+    /// result. `reaped` holds the tombstones that were garbage-collected since the test began.
     fn name(&self, state: &State, down: Down, reaped: Puts) -> u64 {
         let is_down = |node: NodeId| down >> node.0 & 1 == 1;
         let left = |node| Some(NodeId(node)).filter(|node| !is_down(*node));

@@ -65,6 +65,7 @@ fn of_fault(fault: &mut FaultFact) -> Vec<&mut NodeId> {
     use FaultFact as F;
     match fault {
         F::Crash { node }
+        | F::ShutDown { node }
         | F::Backup { node }
         | F::Return { node }
         | F::DiskLoss { node }

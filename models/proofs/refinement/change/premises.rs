@@ -69,33 +69,43 @@ impl Step<'_> {
         broken.into_iter().find_map(|(applies, reason)| applies.then_some(reason))
     }
 
-    /// Whether this node coordinates a strict put of `key` although it does not own the key in the
-    /// layout that serves reads. That is unsafe: a replica that acknowledges the put and loses its
-    /// disk while the put is open may then refill without that put.
+    /// Whether this node coordinates a put of `key` although it does not own the key in the layout
+    /// that serves reads. That is unsafe: a replica that acknowledges the put and loses its disk
+    /// while the put is open may then refill without that put.
     ///
-    /// Three cases are allowed. A put that was already open may stay open, until the node gossips
-    /// that it has finished its stage of the layout change. In the phase `Moving`, a peer that is
-    /// already in the phase `Reading` may forward a put to a new owner. And the rule does not apply
-    /// if W is 1 in all layouts.
+    /// Four cases are allowed:
+    ///
+    /// - The put is sloppy or zone-local, so it promises nothing to a later get.
+    /// - The put has no level, and W is 1 in all layouts.
+    /// - The put was already open. In the phase `Reading` it may stay open only until the node
+    ///   gossips that it has finished its stage of the layout change.
+    /// - In the phase `Moving`, the put comes from a peer in another stage. A peer in the phase
+    ///   `Reading` forwards puts to the new owners.
     fn coordinates_unasked(&self, layouts: &Layouts, key: &Key) -> bool {
+        let is_from_another_stage =
+            matches!(self.input, Input::Peer { view, .. } if *view != layouts.view);
         let read = match layouts.view.phase {
             Phase::Settled => return false,
-            Phase::Moving if !matches!(self.input, Input::Client { .. }) => return false,
+            Phase::Moving if is_from_another_stage => return false,
             Phase::Moving => &layouts.rings[0],
             Phase::Reading => &layouts.rings[1],
         };
-        if read.preference_list(key).contains_primary(self.node.id())
-            || layouts.rings.iter().all(|ring| ring.replication(self.settings).w == 1)
-        {
+        if read.preference_list(key).contains_primary(self.node.id()) {
             return false;
         }
-        let reports_done = self
-            .sent()
-            .any(|sent| matches!(sent.1, Message::AnyLayout(AnyLayout::Gossip { done: true, .. })));
+        let must_survive_a_disk = |quorum: Quorum| match quorum.level() {
+            _ if quorum.is_sloppy() => false,
+            Some(level) => !level.is_local(),
+            None => layouts.rings.iter().any(|ring| ring.replication(self.settings).w > 1),
+        };
+        let reports_done = layouts.view.phase == Phase::Reading
+            && self.sent().any(|(_, message)| {
+                matches!(message, Message::AnyLayout(AnyLayout::Gossip { done: true, .. }))
+            });
         self.memory[1].requests.iter().any(|(id, open)| {
+            let OpenRequest::Put { key: of, quorum, .. } = open else { return false };
             let is_new = !matches!(self.open(Side::Before, *id), Some(OpenRequest::Put { .. }));
-            matches!(open, OpenRequest::Put { key: of, quorum: Quorum::Strict, .. } if of == key)
-                && (is_new || reports_done)
+            of == key && must_survive_a_disk(*quorum) && (is_new || reports_done)
         })
     }
 

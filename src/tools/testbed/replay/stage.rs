@@ -113,6 +113,12 @@ fn take(
         Action::Crash(node) | Action::LoseDisk(node) | Action::Wipe(node) => {
             return cluster.crash(*node, before, &step.after);
         }
+        Action::ShutDown(node) => {
+            cluster.flush(*node)?;
+            cluster.handle(*node, Input::Stop)?;
+            cluster.flush(*node)?;
+            return cluster.crash(*node, before, &step.after);
+        }
         Action::ExpireTombstones(_) | Action::ExpireHint { .. } => {
             bail!("only the model can replay this step: nothing expires on real nodes")
         }
