@@ -49,15 +49,21 @@ enum To {
 /// whether the step led to a new state.
 pub(crate) type Numbered = (Vec<(usize, Marks)>, Vec<(u8, bool)>);
 
+/// Computes the successors of the states in `piece`. If `may_stop` is true, an interruption ends the
+/// work, and the result is `None`.
 pub(crate) fn expand<S: Space>(
     space: &S,
     ledger: &Ledger,
     piece: &[(u32, S::State)],
-) -> Expanded<S::State> {
+    may_stop: bool,
+) -> Option<Expanded<S::State>> {
     let (states, steps) = (Vec::with_capacity(PIECE), Vec::with_capacity(8 * PIECE));
     let mut expanded = Expanded { states, steps, unseen: Vec::with_capacity(4 * PIECE) };
     let mut met = HashTable::with_capacity(4 * PIECE);
     for (index, state) in piece {
+        if may_stop && ledger.known.is_interrupted() {
+            return None;
+        }
         let (mut marks, begin) = (Marks::default(), expanded.steps.len());
         let mut may_recur = ledger.duties.is_some();
         space.successors(state, &mut marks, &mut |action, after| {
@@ -81,7 +87,7 @@ pub(crate) fn expand<S: Space>(
         let steps = expanded.steps.len() - begin;
         expanded.states.push(Parent { index: *index, steps, marks, held_back });
     }
-    expanded
+    Some(expanded)
 }
 
 /// Assigns a number to each new state, and adds it to `next`, the next layer. Also adds the steps

@@ -7,6 +7,7 @@ use crate::limits::growth_bytes;
 use crate::{Limits, Progress, STATE_BYTES, Stopped};
 use hashbrown::HashTable;
 use serde::{Deserialize, Serialize};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 
 /// The cache and the limits that all nested searches share. A nested search looks ahead from one
@@ -89,6 +90,15 @@ impl Known {
             began.elapsed(),
         );
         met.map(|it| self.gave_up.set(it)).is_none()
+    }
+
+    /// Whether the search was interrupted. Unlike [`Known::has_time`], this reads no clock until
+    /// then, so it is cheap enough for each state.
+    #[inline]
+    pub(crate) fn is_interrupted(&self) -> bool {
+        let stop = self.limits.as_ref().and_then(|(limits, _)| limits.stop);
+        // `has_time` records why the search gives up.
+        stop.is_some_and(|stop| stop.load(Ordering::Relaxed)) && !self.has_time()
     }
 
     /// The limit that a nested search has hit, if any. If this is `Some`, the result of that search
