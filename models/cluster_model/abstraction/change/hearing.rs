@@ -23,7 +23,7 @@ use crate::state::{Action, Hashed, Host, Process};
 use dynamo_protocol::door::{Ambient, Effect, Timer};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::inspect::{forget_confirmations, set_peers_behind};
-use dynamo_scenario::Kind;
+use dynamo_scenario::{Kind, MAX_NODES};
 use smallvec::SmallVec;
 
 /// A gossip step that the search must take, because it does more than record a peer's progress (a
@@ -42,7 +42,10 @@ pub(in crate::abstraction) struct GossipSteps {
     /// *listener* is an index into this list.
     listeners: Vec<Listener>,
     indexes: Cache<u32>,
-    steps: Cache<Step>,
+    /// The number of each gossip action among those of its node, as an index into `Listener::steps`.
+    slots: Cache<u32>,
+    /// For each node, how many of its gossip actions have a number in `slots`.
+    slot_counts: [u32; MAX_NODES as usize],
     gossip: Lists<Packet>,
     /// For each board (set of sent gossip) and node, the actions that deliver a message from that
     /// board to that node.
@@ -59,6 +62,9 @@ struct Listener {
     /// A hash of the node state, without its records of which peers have confirmed the stage and
     /// which are behind. These records are all that a *quiet* gossip step may change.
     rest: u128,
+    /// The known results of gossip actions in this state. The search tries all these actions
+    /// together, so one list is much faster than scattered entries of a hash table.
+    steps: Vec<Option<Step>>,
 }
 
 /// The result of handling one gossip message or gossip timer: the node's new state (an index into
@@ -100,9 +106,27 @@ impl GossipSteps {
                 forget_confirmations(node);
                 set_peers_behind(node, &[]);
             }
-            self.listeners.push(Listener { host, rest: long_fingerprint(&rest) });
+            self.listeners.push(Listener {
+                host,
+                rest: long_fingerprint(&rest),
+                steps: Vec::new(),
+            });
             self.listeners.len() as u32 - 1
         })
+    }
+
+    /// Returns the place for the result of `action` in the node state `listener`.
+    fn known_step(&mut self, listener: u32, action: PackedAction) -> &mut Option<Step> {
+        let count = &mut self.slot_counts[usize::from(action.node)];
+        let slot = self.slots.answer(key([action.number, action.kind as u32, 0, 0]), || {
+            *count += 1;
+            *count - 1
+        });
+        let steps = &mut self.listeners[listener as usize].steps;
+        if steps.len() <= slot as usize {
+            steps.resize(*count as usize, None);
+        }
+        &mut steps[slot as usize]
     }
 
     fn host(&self, listener: u32) -> &Hashed<Host> {
@@ -305,31 +329,30 @@ impl Abstraction {
     /// Runs the protocol code for one gossip message or gossip timer on the node state `listener`,
     /// and caches the result.
     fn gossip_step(&self, caches: &mut Caches, listener: u32, action: PackedAction) -> Step {
-        let ask = |caches: &mut Caches| {
-            let cache = &mut caches.abstraction.gossip;
-            let mut after = match cache.spare.take() {
-                Some((of, copy)) if of == listener => copy,
-                _ => Host::clone(cache.host(listener)),
-            };
-            let event = self.gossip_event(action);
-            let mut effects = after.take(self.model().variant(), &event).expect("the node runs");
-            let listener = if after == **cache.host(listener) {
-                cache.spare = Some((listener, after));
-                listener
-            } else {
-                cache.listener(Hashed::new(after))
-            };
-            let sent = event::sent(&effects, NodeId(action.node.into()));
-            let gossip = sent.filter(|envelope| envelope.message.is_gossip());
-            let gossip = cache.gossip.add(gossip.map(|sent| self.real.pack_envelope(&sent)));
-            effects.0.retain(|effect| match effect {
-                Effect::Send { message, .. } => !message.is_gossip(),
-                _ => matches!(effect, Effect::Reply { .. }),
-            });
-            let others = (!effects.0.is_empty()).then(|| fingerprint(&effects.0));
-            Step { listener, gossip, others }
+        let cache = &mut caches.abstraction.gossip;
+        if let Some(known) = cache.known_step(listener, action) {
+            return *known;
+        }
+        let mut after = match cache.spare.take() {
+            Some((of, copy)) if of == listener => copy,
+            _ => Host::clone(cache.host(listener)),
         };
-        let read = key([listener, action.number, action.kind as u32, 0]);
-        cached(caches, |all| &mut all.gossip.steps, read, ask)
+        let event = self.gossip_event(action);
+        let mut effects = after.take(self.model().variant(), &event).expect("the node runs");
+        let next = if after == **cache.host(listener) {
+            cache.spare = Some((listener, after));
+            listener
+        } else {
+            cache.listener(Hashed::new(after))
+        };
+        let sent = event::sent(&effects, NodeId(action.node.into()));
+        let gossip = sent.filter(|envelope| envelope.message.is_gossip());
+        let gossip = cache.gossip.add(gossip.map(|sent| self.real.pack_envelope(&sent)));
+        effects.0.retain(|effect| match effect {
+            Effect::Send { message, .. } => !message.is_gossip(),
+            _ => matches!(effect, Effect::Reply { .. }),
+        });
+        let others = (!effects.0.is_empty()).then(|| fingerprint(&effects.0));
+        *cache.known_step(listener, action).insert(Step { listener: next, gossip, others })
     }
 }
