@@ -180,3 +180,10 @@ faults = { disk-losses = 1, partitions = 1 }
     let refuting = searches.iter().find(|search| search["refuted"][0] == "linearizable").unwrap();
     assert_eq!(refuting["kind"], "walks");
 }
+
+#[test]
+fn no_advice_names_a_lower_bound_than_the_check_has_cleared() {
+    let (code, output, _) = ask("check", "--max-states 100000");
+    assert!(code == 2 && output.contains("with up to 2 delays"), "{output}");
+    assert!(output.contains("--delays 2") && !output.contains("--delays 1"), "{output}");
+}

@@ -15,6 +15,7 @@ mod partial_results;
 mod promises;
 mod prove;
 mod questions;
+mod saved_runs;
 mod shards;
 mod theorems;
 mod trace;

@@ -9,6 +9,8 @@ pub type Ended = (Option<i32>, String, String);
 pub fn command(words: &str) -> Command {
     let mut command = Command::new(super::program());
     command.args(words.split_whitespace());
+    // Without a cache folder, the advice of a check does not depend on the machine's speed.
+    command.env("XDG_CACHE_HOME", "/dev/null");
     command
 }
 

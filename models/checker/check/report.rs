@@ -35,9 +35,9 @@ pub struct Report {
     /// The number of steps of the protocol code that the searches have compared with the model of
     /// the proofs. It is `None` if there are none, or if the proofs do not apply to this code.
     pub(crate) followed_steps: Option<u64>,
-    /// Whether the check has stopped although it could have searched further, as a quick check does
-    /// after its fixed effort.
-    pub(crate) is_paused: bool,
+    /// If the check has stopped although it could have searched further, this phrase names the fixed
+    /// effort that it has used up.
+    pub(crate) spent_effort: Option<&'static str>,
     /// Whether a client omits a write in some run, because its get of the key has failed.
     pub(crate) omits_writes: bool,
     pub(crate) limits_left: Limits,
@@ -47,6 +47,9 @@ pub struct Report {
     /// `3 clients with up to 2 requests each`.
     pub(crate) application: Option<String>,
 }
+
+pub(crate) const EFFORT_OF_QUICK_CHECK: &str = "the effort of a quick check";
+pub(crate) const EFFORT_BEYOND_PROOF: &str = "the fixed effort for what no search can prove";
 
 /// The list of all combinations of answers that the clients of a scenario can get.
 #[derive(Clone, Debug)]
@@ -86,7 +89,7 @@ impl Report {
             no_abstraction: None,
             extent: None,
             followed_steps: None,
-            is_paused: false,
+            spent_effort: None,
             omits_writes: false,
             limits_left: Limits::default(),
             own_properties: UserProperties::default(),
@@ -299,12 +302,18 @@ impl Report {
             .or_else(|| self.findings.iter().find_map(|finding| finding.limit))
     }
 
+    /// Whether the check has ended by itself, because no search can prove the verdicts that are
+    /// open. A limit on time or states would let it search further.
+    pub fn is_beyond_proof(&self) -> bool {
+        self.spent_effort == Some(EFFORT_BEYOND_PROOF)
+    }
+
     pub(crate) fn limit_in(&self, space: &SearchSpace) -> Option<&'static str> {
         let stopped = self.passes_in(space).into_iter().find(|pass| pass.hit_limit())?.stopped?;
         // In the first three cases, the check knows a more exact reason than the search engine.
         Some(match stopped {
             Stopped::BrokenPremise => "a violation of only-merges",
-            Stopped::States if self.is_paused => "the effort of a quick check",
+            Stopped::States => self.spent_effort.unwrap_or(stopped.reason()),
             Stopped::StatesAhead if self.is_stuck_within_bound() => "the bound on delays",
             _ => stopped.reason(),
         })

@@ -343,3 +343,44 @@ fn a_quick_check_of_a_leave_ends_after_one_placement_of_each_kind() {
         );
     }
 }
+
+/// Each order of the empty pages would give over 200,000 states.
+#[test]
+fn the_pages_of_a_refill_do_not_wait_for_a_timeout() {
+    let faults = "faults = { disk-losses = 1, timeouts = 1 }";
+    let refill = scenario("nodes = 5, n = 2, r = 2, w = 2", "put k", faults);
+    let refill = asking(refill, Property::NoLostWrite);
+    let report = Check::new(&refill).limits(up_to(100_000)).run().unwrap();
+    assert_eq!(report.method(Property::NoLostWrite), Some(Method::Abstraction));
+    assert!(states_of(&report, &["coarse"]) < 20_000);
+}
+
+#[test]
+fn a_bound_on_delays_does_not_turn_the_coarse_form_off() {
+    let rest = "membership = { founders = 2, operators = [['join 2@0']] }\nsearch.delays = 3";
+    let cluster = "nodes = 3, n = 2, r = 1, w = 2, quorum = 'strict'";
+    let join = asking(scenario(cluster, "put k@0, get k@1", rest), Property::Regular);
+    let report = Check::new(&join).limits(up_to(150_000)).run().unwrap();
+    assert_eq!(report.method(Property::Regular), Some(Method::Abstraction));
+}
+
+#[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
+fn a_check_ends_by_itself_if_no_search_can_prove_what_is_open() {
+    let join = "membership = { founders = 2, operators = [['join 2@0']] }";
+    let join = scenario("nodes = 3, n = 2, r = 1, w = 2", "put k@0, put k@1", join);
+    let report = Check::new(&asking(join, Property::Converges)).run().unwrap();
+    assert!(report.is_beyond_proof(), "{report}");
+    let searched = report.conclusions()[0].searched.clone().unwrap();
+    assert!(searched.starts_with("no violation with up to"), "{searched}");
+}
+
+#[test]
+fn a_livelock_is_sought_without_faults_first() {
+    let rest = "faults.crashes = 1\npolicy.reaped-tombstone = 'taken-again'";
+    let reaping =
+        scenario("nodes = 3, n = 3, r = 2, w = 2, reap = 'on'", "put k, get k, delete k", rest);
+    let report = Check::new(&asking(reaping, Property::Converges)).run().unwrap();
+    assert_eq!(report.properties()[0].status, Status::Refuted);
+    assert!(states_of(&report, &["bounded"]) < 250_000);
+}

@@ -19,6 +19,7 @@ use crate::scenario::{in_words, sought_line};
 use crate::trace::Trace;
 use dynamo_protocol::words::listed;
 use std::fmt;
+use std::time::Duration;
 
 /// The verdict on one goal, with everything that limits that verdict. The goal is a built-in
 /// property, a line of `[outcomes]`, an example of some protocol mechanisms, or a user's property.
@@ -79,6 +80,8 @@ pub struct Conclusion {
     /// The scenario's bound on delays (on how often a message is late). `None` if the scenario has
     /// no bound.
     pub delays: Option<u8>,
+    /// The time that the searches of the whole check have taken.
+    pub search_time: Duration,
 }
 
 impl Conclusion {
@@ -384,6 +387,7 @@ impl Report {
             searched: None,
             theorem: None,
             delays: scenario.search.delays,
+            search_time: self.searches.iter().map(|search| search.elapsed).sum(),
         };
         if status == Status::Inconclusive {
             conclusion.limit = Some(finding.limit.or(self.limit_in(space)).unwrap_or("a limit"));

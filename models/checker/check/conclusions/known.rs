@@ -13,7 +13,7 @@ use crate::cluster_model::Explanation;
 use crate::cluster_model::numbers::grouped;
 use crate::guarantees::proved::{CONVERGENCE, theorems_for};
 use crate::scenario::{Scenario, Sought};
-use crate::trace::Trace;
+use crate::trace::{Trace, TraceFile};
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -137,6 +137,10 @@ pub struct Known {
     pub placements: usize,
     /// An explanation of the run that reaches the goal, if the scenario expects no such run.
     pub surprise: Option<String>,
+    /// The run that `surprise` explains, as the text of a trace file.
+    pub saved_run: Option<String>,
+    /// Whether the goal is open, no search can prove it, and so it gets only a fixed effort.
+    pub is_beyond_proof: bool,
 }
 
 impl Query<'_> {
@@ -184,6 +188,10 @@ impl Query<'_> {
             }
         };
         let surprise = self.surprise(goal);
+        let run = self.runs(goal).next().filter(|_| surprise.is_some());
+        let trace = run.and_then(|(run, method)| self.trace(run, method).ok());
+        let is_beyond_proof =
+            is_open && self.tasks_for(goal).any(|task| self.is_beyond_proof(task, goal));
         Known {
             name: goal.name(self.scenario).into(),
             words,
@@ -191,6 +199,8 @@ impl Query<'_> {
             finished,
             placements,
             surprise,
+            saved_run: trace.map(|trace| TraceFile::of(&trace).to_json()),
+            is_beyond_proof,
         }
     }
 

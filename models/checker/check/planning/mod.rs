@@ -15,8 +15,10 @@
 //! | `verdicts.rs` | the verdicts that follow from the results of the searches |
 //! | `row_input.rs`, `rows.rs` | the condition under which each search is due |
 //! | `schedule.rs` | the order of the searches |
+//! | `beyond_proof.rs` | the end of a check that can prove nothing more |
 
 pub(crate) mod attempts;
+mod beyond_proof;
 pub(crate) mod budgets;
 pub(crate) mod gap_searches;
 pub(crate) mod goal;

@@ -140,6 +140,15 @@ impl RowInput<'_> {
         tasks.map(|task| task.states(search, self.goal)).max().unwrap_or(0)
     }
 
+    /// Estimates the states of the search with `delays` from the highest bound that was tried.
+    pub(super) fn expected_states(&self, delays: u8) -> u64 {
+        let states = self.states(Search::Delays(delays));
+        if states > 0 || delays == 0 {
+            return states;
+        }
+        estimate(Search::Delays(delays), |_| self.expected_states(delays - 1))
+    }
+
     /// Returns the largest budget of states that was too small for `search` in any placement of the
     /// keys, or 0 if there is none.
     fn largest_exceeded_budget(&self, search: Search) -> u64 {
@@ -162,7 +171,11 @@ impl RowInput<'_> {
             return None;
         }
         let is_pending = |abstraction: Search| self.plan(abstraction, UNLIMITED).is_some();
-        if self.mode == Mode::Usual
+        // What holds in all runs also holds within a bound on delays.
+        let is_freely_bounded = self.mode == Mode::Bounded
+            && self.query.chooses_freely()
+            && self.query.actors.is_none();
+        if (self.mode == Mode::Usual || is_freely_bounded)
             && let Some(coarse) = task.coarse_form(goal)
             && is_pending(coarse)
         {

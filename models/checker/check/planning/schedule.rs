@@ -44,9 +44,9 @@ const ALL_MODES: &[Mode] = &[Usual, Suite, Saved, Bounded, Unreduced, OtherEngin
 const TABLE: &[Row] = &[
     ("shortest",        Found,   &[Opening, Rounds],       &[Usual],                          rows::shortest),
     ("first",           Open,    &[Opening, Rounds],       &[Usual, Suite, Saved, Unreduced], rows::first),
-    ("no-delay",        Open,    &[Opening],               &[Usual, Bounded],                 rows::no_delay),
+    ("no-delay",        Open,    &[Opening, Rounds],       &[Usual, Bounded],                 rows::no_delay),
     ("walks",           Open,    &[Opening, Rounds, Last], &[Usual, Suite, Saved],            rows::walks),
-    ("coarse",          Open,    &[Opening, Rounds, Last], &[Usual],                          rows::coarse),
+    ("coarse",          Open,    &[Opening, Rounds, Last], &[Usual, Bounded],                 rows::coarse),
     ("abstraction",     Open,    &[Rounds, Last],          &[Usual, Suite, Saved],            rows::abstraction),
     ("first-on-actors", Open,    &[Rounds],                &[OtherEngine],                    rows::first_on_actors),
     ("repeating",       Open,    &[Rounds],                &[Usual, OtherEngine],             rows::repeating),
@@ -72,7 +72,7 @@ pub(crate) type Round = (Phase, u64);
 impl Query<'_> {
     /// Returns the mode of `task`, which selects the rows of the schedule that apply. If several
     /// modes fit, the first one below wins.
-    fn mode(&self, task: &Task) -> Mode {
+    pub(super) fn mode(&self, task: &Task) -> Mode {
         let storage = self.storage_of(task);
         // A check that saves its search to files skips the optional searches after half of its
         // time. The rest of the time goes to the full model, whose search a later command can

@@ -55,8 +55,9 @@ impl Query<'_> {
         self.run(callbacks).expect("a search in memory cannot fail");
     }
 
-    /// Executes the searches of all rounds. Returns earlier if a quick check has used up its fixed
-    /// amount of work, or if the caller wants only one run and that run is found.
+    /// Executes the searches of all rounds. Returns earlier if a quick check, or one that can prove
+    /// nothing more, has used up its fixed amount of work. Also returns if the caller wants only one
+    /// run and that run is found.
     pub(crate) fn run(&mut self, mut calls: Callbacks<'_>) -> Result<(), CheckError> {
         let mut caches = Caches::default();
         let rounds = self.rounds();
@@ -69,7 +70,8 @@ impl Query<'_> {
             let mut waiting_tasks = self.task_order(round, first_task);
             while let Some(index) = waiting_tasks.pop_front() {
                 while let Some(next) = self.next(&self.tasks[index], round) {
-                    if self.is_quick && self.has_spent_quick_effort() {
+                    let has_spent_quick_effort = self.is_quick && self.has_spent_quick_effort();
+                    if has_spent_quick_effort || self.has_nothing_to_prove(round) {
                         return Ok(());
                     }
                     let record = self.search(&self.tasks[index], next, &mut caches, &mut calls)?;

@@ -7,6 +7,8 @@ use crate::check::planning::goal::{Goal, mechanisms};
 use crate::check::planning::placed_models::PlacedModels;
 use crate::check::planning::query::{GoalGroup, Query, Task};
 use crate::check::planning::record::{End, Record, Run, Search};
+use crate::check::planning::row_input::Phase;
+use crate::check::report::{EFFORT_BEYOND_PROOF, EFFORT_OF_QUICK_CHECK};
 use crate::check::space::SearchSpace;
 use crate::check::{Cleared, Decision, Finding, Gap, Method, Report, Runs, Status};
 use crate::cluster_model::model_like;
@@ -49,11 +51,20 @@ impl Query<'_> {
             searches: Searched::all(self),
             extent: self.extent(&goals),
             followed_steps: self.followed_steps(),
-            is_paused: self.tasks.iter().any(|task| self.is_paused(task)),
+            spent_effort: self.spent_effort(),
             limits_left: self.deadline.left(),
             own_properties: self.user_goals.clone(),
             ..report
         })
+    }
+
+    /// If the check has stopped although it could search further, names the effort that it had.
+    fn spent_effort(&self) -> Option<&'static str> {
+        if !self.tasks.iter().any(|task| self.is_paused(task)) {
+            return None;
+        }
+        let is_beyond_proof = self.has_nothing_to_prove((Phase::Last, UNLIMITED));
+        Some(if is_beyond_proof { EFFORT_BEYOND_PROOF } else { EFFORT_OF_QUICK_CHECK })
     }
 
     pub(crate) fn space(&self, placed: &PlacedModels) -> Arc<SearchSpace> {
@@ -121,7 +132,7 @@ impl Query<'_> {
     }
 
     /// Converts `run` to a trace that names its goal.
-    pub(super) fn trace(&self, run: &Run, found_by: Method) -> Result<Trace, ModelError> {
+    pub(crate) fn trace(&self, run: &Run, found_by: Method) -> Result<Trace, ModelError> {
         let plain = |model: &ClusterModel| Trace::new(model, None, &run.actions);
         let mut trace = match run.goal {
             Goal::Violation(property) | Goal::Lemma(property) => {

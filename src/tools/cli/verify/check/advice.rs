@@ -8,7 +8,8 @@ use crate::report::tally::Tally;
 use crate::verify::columns::paragraph;
 use crate::verify::is_interrupted;
 use clap::Args;
-use dynamo_models::check::{Gap, Outcome, Report, Status};
+use dynamo_models::check::{Cleared, Gap, Outcome, Report, Runs, Status};
+use dynamo_models::cluster_model::numbers::counted;
 use dynamo_models::cluster_model::placements::has_changes;
 use dynamo_models::cluster_model::{Abstraction, ClusterModel};
 use dynamo_models::scenario::{
@@ -236,7 +237,7 @@ pub(super) fn text(args: &CheckArgs, report: &Report, has_run: bool) -> Option<S
         extra.add_to(&mut wider).ok().filter(|()| holds && ClusterModel::new(&wider).is_ok())?;
         let is_concrete = Abstraction::refusal(&wider).is_some() || args.search.has_actors();
         let is_large = (is_concrete || report.unique() > SMALL_STATES) && !args.quick;
-        let flags = if is_large { narrowing(&wider, is_concrete).0 } else { String::new() };
+        let flags = if is_large { narrowing(&wider, is_concrete, 1).0 } else { String::new() };
         Some(commands::by_default_and(&format!("--with {}{flags}", extra.name())))
     };
     let mut lines = match (is_calm, is_from_flags) {
@@ -264,8 +265,10 @@ pub(super) fn text(args: &CheckArgs, report: &Report, has_run: bool) -> Option<S
 /// preceded by a space, and a phrase that describes the runs which remain.
 ///
 /// If `needs_bound` is false and the clients can be fixed to certain nodes, no bound on delays is
-/// added. The abstraction is then faster than a bounded search.
-fn narrowing(scenario: &Scenario, needs_bound: bool) -> (String, String) {
+/// added. The abstraction is then faster than a bounded search. `delays` is the bound to add.
+fn narrowing(scenario: &Scenario, needs_bound: bool, delays: u8) -> (String, String) {
+    let (bound_flag, bound_words) =
+        (format!(" --delays {delays}"), format!("up to {}", counted(delays.into(), "delay")));
     let mut ways = Vec::new();
     let has_free_contacts = scenario.parts().contains(&Part::Feature(Feature::AnyContact));
     if has_free_contacts {
@@ -275,10 +278,22 @@ fn narrowing(scenario: &Scenario, needs_bound: bool) -> (String, String) {
     if has_placements && !scenario.pins_keys() && !is_calm(&scenario.faults) {
         ways.push((" --with keys=pinned", "one placement"));
     }
-    if scenario.search.delays.map_or(needs_bound || !has_free_contacts, |delays| delays > 1) {
-        ways.push((" --delays 1", "up to 1 delay"));
+    if scenario.search.delays.map_or(needs_bound || !has_free_contacts, |bound| bound > delays) {
+        ways.push((&bound_flag, &bound_words));
     }
     (ways.iter().map(|way| way.0).collect(), listed(ways.iter().map(|way| way.1), " and "))
+}
+
+/// Returns the highest bound on delays that the check has cleared, in all placements, for one of its
+/// open verdicts. The result is at least 1, the lowest bound that a check accepts.
+fn cleared_delays(report: &Report) -> u8 {
+    let delays = |cleared: &Cleared| match cleared.runs {
+        Runs::UpTo(delays) => Some(delays),
+        Runs::All => None,
+        _ => Some(cleared.delays_without_heartbeats.unwrap_or(0)),
+    };
+    let open = report.findings().filter(|finding| finding.status == Status::Inconclusive);
+    open.filter_map(|finding| finding.cleared().iter().filter_map(delays).min()).fold(1, u8::max)
 }
 
 fn to_an_end(args: &CheckArgs, report: &Report) -> Vec<String> {
@@ -295,12 +310,14 @@ fn to_an_end(args: &CheckArgs, report: &Report) -> Vec<String> {
     if report.is_stuck_within_bound() {
         return ways;
     }
-    let (flags, runs) = narrowing(report.model.scenario(), true);
+    let (flags, runs) = narrowing(report.model.scenario(), true, cleared_delays(report));
     if !flags.is_empty() {
         let lead = paragraph("", &format!("For a verdict on only the runs with {runs}:"));
         ways.push(format!("{lead}\n  {}", commands::unlimited_and(flags.trim_start())));
     }
-    if let Some(command) = commands::quick(args) {
+    if report.is_beyond_proof() {
+        ways.push(format!("To search further:\n  {}", commands::this_and("--timeout 10m")));
+    } else if let Some(command) = commands::quick(args) {
         ways.push(format!("For what is known of all runs within 30 s:\n  {command}"));
     }
     ways

@@ -1,7 +1,7 @@
 //! Formats the result of checking one scenario: first the verdicts with their causes, and then what
 //! the check did not cover.
 
-use super::{CheckArgs, advice, commands, delays, details, limits, outcomes};
+use super::{CheckArgs, advice, commands, delays, details, limits, outcomes, saved_runs};
 use crate::report::suite::{Checked, Named, names};
 use crate::report::tally::Tally;
 use crate::verify::columns::{hanging, paragraph};
@@ -149,7 +149,8 @@ pub(super) fn way_to_see(args: &CheckArgs, named: &Named, one: &Conclusion) -> O
         true if args.verbose => format!("\n{}", text::text(run).trim_end()),
         true => format!("\n{}", text::brief(run).trim_end()),
         false if one.outcome == Outcome::Different => {
-            commands::to_see(args, named, one.property(), &one.name).join("\n")
+            let saved = saved_runs::save_if_slow(named, one);
+            commands::to_see(args, named, (one.property(), &one.name), saved).join("\n")
         }
         false => format!("See a run: {}", commands::run(args, named, one)),
     })

@@ -1,6 +1,6 @@
 //! Builds the `dynamo` commands that the output suggests, quoted for pasting into a shell.
 
-use super::CheckArgs;
+use super::{CheckArgs, saved_runs};
 use crate::report::suite::Named;
 use dynamo_models::check::Conclusion;
 use dynamo_models::scenario::is_calm;
@@ -86,7 +86,10 @@ fn changes(args: &CheckArgs) -> String {
 
 /// Returns a command line that prints the run behind the verdict `one`, such as its counterexample.
 pub(super) fn run(args: &CheckArgs, named: &Named, one: &Conclusion) -> String {
-    of_goal(args, named, one.property(), &one.name)
+    match saved_runs::save_if_slow(named, one) {
+        Some(file) => format!("dynamo trace {}", quoted(&file)),
+        None => of_goal(args, named, one.property(), &one.name),
+    }
 }
 
 /// Returns a command line that prints the run behind a finding of `--why`. That run becomes
@@ -98,12 +101,20 @@ pub(super) fn of_reason(args: &CheckArgs, named: &Named, reason: &Reason) -> Str
 
 /// Returns the lines that tell the user how to inspect an unexpected run: a command that prints it
 /// and, if the scenario has a name or a file, a command that opens it in Stateright's Explorer.
+/// `saved` is the file of the run, if it has one.
 pub(super) fn to_see(
     args: &CheckArgs,
     named: &Named,
-    property: Option<Property>,
-    name: &str,
+    (property, name): (Option<Property>, &str),
+    saved: Option<String>,
 ) -> Vec<String> {
+    if let Some(file) = saved {
+        let file = quoted(&file);
+        return vec![
+            format!("See a run: dynamo trace {file}"),
+            format!("Explore:   dynamo explore {file}"),
+        ];
+    }
     let mut lines = vec![format!("See a run: {}", of_goal(args, named, property, name))];
     if let Some(scenario) = named.argument() {
         let (scenario, changes) = (quoted(&scenario), changes(args));
@@ -128,7 +139,7 @@ fn this_without(flags: &[&str]) -> String {
 }
 
 /// Returns a command line that prints the counterexample to `property`, step by step.
-pub(super) fn steps(args: &CheckArgs, named: &Named, property: Property) -> String {
+fn steps(args: &CheckArgs, named: &Named, property: Property) -> String {
     let delays = changes(args);
     match named.argument() {
         Some(scenario) => {

@@ -18,6 +18,7 @@ pub(super) mod progress;
 pub(super) mod question;
 mod refinement;
 mod reservations;
+mod saved_runs;
 mod searches;
 mod setups;
 mod status;
@@ -124,7 +125,7 @@ pub(crate) struct CheckArgs {
     #[arg(long, conflicts_with_all = ["outcomes", "print", "why", "workers", "shard"])]
     fail_fast: bool,
     /// End after a fixed effort, or after 25 s unless --timeout or --max-states is given. Exits with 2 if anything is open.
-    /// Without this flag, a large check may go on for hours, and prints its status on standard error
+    /// Without this flag, a large proof may go on for hours, and prints its status on standard error
     #[arg(long)]
     quick: bool,
     /// Stop the search of a scenario after about this many states

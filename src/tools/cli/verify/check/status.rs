@@ -1,16 +1,17 @@
 //! Prints status reports on standard error while a check runs, with the verdicts that are known so
-//! far. Each line begins with the elapsed time in brackets. A report has at most three lines, plus
+//! far. Each line begins with the elapsed time in brackets. A report has at most four lines, plus
 //! the verdicts that are new since the previous report.
 
 use super::pace::{Pace, roughly};
 use super::progress::Meters;
-use super::{CheckArgs, Interim, commands};
+use super::{CheckArgs, Interim, commands, saved_runs};
 use crate::report::suite::Named;
 use crate::verify::columns::paragraph;
 use dynamo_models::check::Check;
 use dynamo_models::check::Known;
 use dynamo_models::cluster_model::numbers::counted;
 use dynamo_models::scenario::Property;
+use dynamo_protocol::words::listed;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
@@ -162,23 +163,36 @@ impl Status<'_> {
                 let text = format!("This is NOT AS EXPECTED. {cause}");
                 let text = paragraph(&" ".repeat(stamp.len() + 5), &text);
                 lines.extend(text.lines().map(|line| format!("    {}", line.trim_start())));
-                lines.extend(commands::to_see(
-                    self.args,
-                    self.named,
-                    one.name.parse().ok(),
-                    &one.name,
-                ));
+                let saved =
+                    one.saved_run.as_ref().and_then(|run| saved_runs::save(self.named, run));
+                let (property, name) = (one.name.parse().ok(), &one.name);
+                lines.extend(commands::to_see(self.args, self.named, (property, name), saved));
             }
         }
         let most = if self.args.verbose { open.len() } else { 1 };
-        lines.extend(open.into_iter().filter_map(|one| self.once(line(one))).take(most));
-        if let Some(command) = commands::smaller_for_actors(self.args, &self.named.scenario) {
-            lines.extend(self.once(format!("A smaller check: {command}")));
-        } else if let Some(command) = commands::quick(self.args) {
-            let subject = if self.is_alone { "This" } else { "Each scenario" };
-            lines.extend(self.once(format!("{subject} ends within 30 s: {command}")));
+        lines.extend(open.iter().filter_map(|one| self.once(line(one))).take(most));
+        let unprovable = open.iter().filter(|one| one.is_beyond_proof).map(|one| &one.name);
+        let unprovable = Vec::from_iter(unprovable);
+        if !unprovable.is_empty() {
+            let names = listed(&unprovable, " and ");
+            lines.extend(self.once(format!(
+                "No search can prove {names}. A fixed effort will give a run or a bound."
+            )));
+        }
+        // A check that has nothing left to prove soon ends by itself.
+        if all.is_empty() || unprovable.len() < open.len() {
+            lines.extend(self.shorter_check().and_then(|line| self.once(line)));
         }
         Vec::from_iter(lines.iter().map(|line| format!("{stamp} {line}"))).join("\n")
+    }
+
+    /// Returns a line that suggests a check which ends sooner.
+    fn shorter_check(&self) -> Option<String> {
+        if let Some(command) = commands::smaller_for_actors(self.args, &self.named.scenario) {
+            return Some(format!("A smaller check: {command}"));
+        }
+        let subject = if self.is_alone { "This" } else { "Each scenario" };
+        Some(format!("{subject} ends within 30 s: {}", commands::quick(self.args)?))
     }
 
     fn once(&mut self, line: String) -> Option<String> {

@@ -221,7 +221,7 @@ fn next(args: &CheckArgs, reports: &[Checked]) -> String {
     let refuted = |(named, report): &Checked| {
         let mut findings = report.properties().iter();
         let one = findings.find(|one| one.status == Status::Refuted)?;
-        Some(commands::steps(args, named, one.property()?))
+        Some(commands::run(args, named, &report.conclusion(one)))
     };
     let is_open = reports.iter().any(|(_, report)| report.limited_by().is_some());
     let lines = [
