@@ -297,10 +297,12 @@ fn moved(scenario: &Scenario, tuple: &[&Spot]) -> Scenario {
 /// If the setup step `step` begins a fault at one node, such as a crash, returns that node. Such a
 /// step sends no message, so all other nodes remain interchangeable.
 fn stopped_node(step: &SetupStep) -> Option<u8> {
-    use dynamo_scenario::Kind::{Crash, Fill, LoseDisk, OneWayPartition, Partition};
+    use dynamo_scenario::Kind::{Crash, Fill, LoseDisk, OneWayPartition, Partition, ShutDown};
     match step {
         SetupStep::Once {
-            kind: Crash | LoseDisk | Fill | Partition | OneWayPartition, of, ..
+            kind: Crash | ShutDown | LoseDisk | Fill | Partition | OneWayPartition,
+            of,
+            ..
         } => *of,
         _ => None,
     }

@@ -174,8 +174,8 @@ impl Kind {
             Kind::Reap => cluster.reap,
             Kind::Gossip | Kind::Settle | Kind::Order => changes,
             Kind::Crash => may(Fault::Crash),
-            // A clean stop is tried only where a restart can gain by it and be wrong: the node keeps
-            // its incarnation on a backup, or its write counters after buffered writes.
+            // After a clean stop, a node may keep its incarnation and its write counters. That can
+            // be a mistake only if its disk can lack writes, so only such scenarios have the action.
             Kind::ShutDown => {
                 let may_lack_writes =
                     faults.restored_disks || cluster.durability != Durability::Durable;

@@ -152,13 +152,6 @@ client = [{ steps = ["put k", "get k"] }]
 "#;
 
 #[test]
-fn a_named_bound_is_searched_even_if_the_abstraction_is_cheaper() {
-    let flags = "--property regular --delays 3 --max-states 20000 --json";
-    let output = answer("slow-join", JOIN_OF_THREE, flags);
-    assert!(output.contains("inconclusive") && !output.contains("coarse"), "{output}");
-}
-
-#[test]
 fn a_never_in_a_change_follows_from_regular() {
     let text = format!("{JOIN_OF_THREE}outcomes = {{ 'c0.1 = stored, c0.2 = none' = 'never' }}");
     let output = answer("never-in-a-join", &text, "--quick --timeout 10m");

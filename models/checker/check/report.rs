@@ -49,7 +49,7 @@ pub struct Report {
 }
 
 pub(crate) const EFFORT_OF_QUICK_CHECK: &str = "the effort of a quick check";
-pub(crate) const EFFORT_BEYOND_PROOF: &str = "the fixed effort for what no search can prove";
+pub(crate) const EFFORT_BEYOND_PROOF: &str = "the fixed effort for what seems too large to prove";
 
 /// The list of all combinations of answers that the clients of a scenario can get.
 #[derive(Clone, Debug)]
@@ -302,8 +302,8 @@ impl Report {
             .or_else(|| self.findings.iter().find_map(|finding| finding.limit))
     }
 
-    /// Whether the check has ended by itself, because no search can prove the verdicts that are
-    /// open. A limit on time or states would let it search further.
+    /// Whether the check has ended by itself, because its open verdicts are probably too large to
+    /// prove. A limit on time or states would let it search further.
     pub fn is_beyond_proof(&self) -> bool {
         self.spent_effort == Some(EFFORT_BEYOND_PROOF)
     }

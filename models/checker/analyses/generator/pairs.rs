@@ -136,7 +136,7 @@ fn setup([first, second]: [Routine; 2], founders: usize, is_lossy: bool) -> Vec<
         _ => &["crash 1", "recover 1"],
     });
     if is_lossy {
-        // The repair loses the rollback counter that n0 sends along with the data for n1.
+        // n0 sends its rollback counter along with the data for n1, and that message is dropped.
         steps.extend(["exchange 1-0 late 1", "deliver 1", "drop"]);
     } else if matches!(
         (first, second),

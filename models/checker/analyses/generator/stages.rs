@@ -32,7 +32,7 @@ struct Change {
     founders: u8,
     nodes: u8,
     n_r_w: [u8; 3],
-    /// The operator's command. `W` stands for the W of a layout with three replicas and R=1.
+    /// The operator's command. The letter `W` is replaced by the new write quorum.
     order: &'static str,
 }
 
@@ -84,8 +84,8 @@ pub(super) fn all() -> Vec<Midway> {
 impl Midway {
     pub(super) fn scenario(self) -> Scenario {
         let key = self.moving_key();
-        // The rules for guarantees know only the lowest W. Each put with a level asks for more, so
-        // that scenario must keep the promises of its twin without levels.
+        // `guarantees` would see the W=1 of `Levels`, and expect little. But each put there asks for
+        // the usual W, so that scenario must have the properties of its twin without levels.
         let circumstance = if self.circumstance == Levels { LostDisk } else { self.circumstance };
         let twin = guarantees::expecting(Midway { circumstance, ..self }.with_key(&key));
         Scenario { expect: twin.expect, f: twin.f, ..self.with_key(&key) }
@@ -205,8 +205,8 @@ fn quiet_change(space: &Packed, rng: &mut Rng) -> (Vec<PackedAction>, Vec<usize>
 }
 
 /// Extends `walk` by `BUSY_STEPS` steps. The client calls at once, and in most runs its messages
-/// are faster than the change. From a random step on, the faults
-/// that are left follow each other at once. No buffer is flushed, so each crash loses the most.
+/// are faster than the change. From a random step on, the remaining faults follow each other at
+/// once. No buffer is flushed, so each crash loses the most.
 fn be_busy(walk: &mut Walk<Packed>, rng: &mut Rng) {
     let first_step = walk.actions.len();
     let first_fault = first_step + rng.below(BUSY_STEPS - 2) + 1;

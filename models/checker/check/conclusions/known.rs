@@ -139,7 +139,7 @@ pub struct Known {
     pub surprise: Option<String>,
     /// The run that `surprise` explains, as the text of a trace file.
     pub saved_run: Option<String>,
-    /// Whether the goal is open, no search can prove it, and so it gets only a fixed effort.
+    /// Whether the goal is open and probably too large to prove, and so gets only a fixed effort.
     pub is_beyond_proof: bool,
 }
 

@@ -169,6 +169,8 @@ impl Query<'_> {
             return None;
         }
         let mode = self.mode(task);
+        // The caller ends the check before a last round in which nothing can be proved.
+        let has_nothing_to_prove = phase == Rounds && self.has_nothing_to_prove((phase, budget));
         let goal_states: Vec<(Goal, Option<GoalState>)> =
             task.goals.iter().map(|&goal| (goal, self.goal_state(task, goal))).collect();
         for &(row_name, required_state, phases, modes, plan_if_due) in TABLE {
@@ -188,6 +190,9 @@ impl Query<'_> {
                 // search must not find a violation that the searches which every "holds" needs
                 // would miss. Otherwise the verdict would depend on the speed of the machine.
                 if mode == Saved && !gap_searches::includes(task, goal, plan) {
+                    continue;
+                }
+                if has_nothing_to_prove && !self.may_still_prove(plan) {
                     continue;
                 }
                 let plan = Plan { row: row_name, is_gap_search: required_state == Covered, ..plan };

@@ -71,7 +71,8 @@ impl Query<'_> {
             while let Some(index) = waiting_tasks.pop_front() {
                 while let Some(next) = self.next(&self.tasks[index], round) {
                     let has_spent_quick_effort = self.is_quick && self.has_spent_quick_effort();
-                    if has_spent_quick_effort || self.has_nothing_to_prove(round) {
+                    let is_hopeless = round.0 == Phase::Last && self.has_nothing_to_prove(round);
+                    if has_spent_quick_effort || is_hopeless {
                         return Ok(());
                     }
                     let record = self.search(&self.tasks[index], next, &mut caches, &mut calls)?;

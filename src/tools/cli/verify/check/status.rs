@@ -176,7 +176,7 @@ impl Status<'_> {
         if !unprovable.is_empty() {
             let names = listed(&unprovable, " and ");
             lines.extend(self.once(format!(
-                "No search can prove {names}. A fixed effort will give a run or a bound."
+                "Probably too large to prove: {names}. A fixed effort gives a run or a bound."
             )));
         }
         // A check that has nothing left to prove soon ends by itself.
