@@ -10,11 +10,11 @@ use serde_json::Value;
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
 
-/// A scenario whose complete check would take days.
+/// A scenario whose complete check would take days. The coarse form does not apply to duplicates.
 const LARGE: &str = r#"format = 1
 cluster = { nodes = 3, n = 2, r = 1, w = 2, partitions = 16, quorum = "strict" }
 client = [{ steps = ["put k", "get k"] }, { steps = ["put k", "get k"] }]
-faults = { crashes = 3, drops = 3, timeouts = 3, down = 1 }
+faults = { crashes = 3, drops = 3, duplicates = 1, timeouts = 3, down = 1 }
 search = { delays = 8 }
 expect = { regular = "?", bounded-siblings = "?" }
 outcomes = { "c0.1 = stored, c0.2 = none" = "?" }

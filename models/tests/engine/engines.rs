@@ -48,9 +48,9 @@ fn passes_of(
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn coverage_adds_up_and_keeps_to_the_budgets() {
     let mut taken = Vec::new();
-    // No small scenario of the suite has a late put or a clean stop, or repeats the check of a disk.
+    // No small scenario of the suite has a late put, or repeats the check of a disk.
     let mut restart = crate::scenario(
-        "nodes = 2, n = 2, r = 1, w = 1, quorum = 'strict', anti-entropy = 'off', durability = 'buffered'",
+        "nodes = 2, n = 2, r = 1, w = 1, quorum = 'strict', anti-entropy = 'off'",
         "put k@0",
         "faults = { crashes = 1, drops = 1, disk-check = 'on' }\nexpect.no-lost-write = '?'",
     );
