@@ -1,17 +1,16 @@
 //! Digest reads, as a variant of the protocol: for a get, one replica sends its value, and the
 //! others send only a hash. The same value is checked, explored, simulated and run over UDP.
 //!
-//!     cargo run --release --example digest_reads -- check [--mistake]
-//!     cargo run --release --example digest_reads -- explore [--mistake]
+//!     cargo run --release --example digest_reads -- check
+//!     cargo run --release --example digest_reads -- explore
 //!     cargo run --release --example digest_reads -- simulate
-//!     cargo run --release --example digest_reads -- serve NODE.toml [--bootstrap]
+//!     cargo run --release --example digest_reads -- cluster
+//!
+//! With `MISTAKE=1` in the environment, the variant has a bug that `check` finds.
 
-use dynamo::actor::{ActorCluster, Explorer, listen};
 use dynamo::variant::{AnyLayout, Hash, Input, Key, Message, NodeId, Object, RequestId};
-use dynamo::variant::{Out, Peer, Protocol, Role, SameLayout, Variant, data};
-use dynamo::{Check, Encoding, NodeConfig, Report, Scenario, Simulation, Snapshot, UdpServer};
+use dynamo::variant::{Out, Peer, Role, SameLayout, Variant, data};
 use std::collections::BTreeMap;
-use std::error::Error;
 use std::time::Duration;
 
 struct DigestReads {
@@ -152,11 +151,12 @@ impl DigestReads {
                 }
                 false
             });
-            let is_open = out.node().is_pending(id);
-            if !is_open || get.source.is_none() {
+            // The node still collects copies for read repair after the client has its answer.
+            let collects_copies = out.node().is_pending(id);
+            if !collects_copies || get.source.is_none() {
                 out.cancel_timer(SourceIsSlow(id));
             }
-            is_open
+            collects_copies
         });
     }
 }
@@ -167,84 +167,56 @@ impl Get {
     }
 }
 
-const TWO_PUTS: &str = r#"
-    format = 1
-    title = "Two puts, and a get at an owner that may have only the first"
-    cluster = { nodes = 3, n = 3, r = 2, w = 2, quorum = "strict", anti-entropy = "off" }
-    client = [{ steps = ["put k@0", "put k@0", "get k@2"] }]
-    expect = { regular = "holds", converges = "holds" }
-"#;
-
-const LOSSY: &str = r#"
-    nodes = 5
-    cluster = { n = 3, r = 3, w = 2, quorum = "strict" }
-    network = { latency = { uniform = { low = 1, high = 2 } }, loss = 0.02 }
-    load = { value-bytes = 1000, mix = { get = 90, update = 10 } }
-"#;
-
-fn a_digest_travels(state: &Snapshot) -> bool {
-    let mut own = state.messages().filter_map(|sent| sent.message.of_variant::<DigestReads>());
-    own.any(|msg| matches!(msg, Msg::Digest { .. }))
-}
-
-fn no_get_is_leaked(state: &Snapshot) -> bool {
-    state.nodes().all(|node| {
-        let mut gets = node.state_of::<DigestReads>().into_iter().flatten();
-        gets.all(|(id, _)| node.is_pending(*id))
-    })
-}
-
-fn check(variant: DigestReads, encoding: Encoding) -> Result<Report, Box<dyn Error>> {
-    let scenario = Scenario::parse(TWO_PUTS, "digest_reads.rs")?;
-    let check = Check::new(&scenario).protocol(variant).encoding(encoding);
-    let check = check.sometimes("a digest travels", a_digest_travels);
-    Ok(check.always("no get is leaked", no_get_is_leaked).run()?)
-}
-
-/// Returns the number of failed requests, and the bytes of the replicas' answers to reads.
-fn simulate(protocol: Protocol) -> Result<(u64, u64), Box<dyn Error>> {
-    let outcome = Simulation { protocol, ..Simulation::parse(LOSSY)? }.run(1)?;
-    Ok((outcome.failures(), outcome.bytes()["read-answer"]))
-}
-
-fn main() -> Result<(), Box<dyn Error>> {
-    let words = Vec::from_iter(std::env::args().skip(1));
-    let has = |flag: &str| words.iter().any(|word| word == flag);
-    let variant = DigestReads { trusts_any_digest: has("--mistake") };
-    match (words.first().map(String::as_str), words.get(1)) {
-        (Some("check"), _) => {
-            let report = check(variant, Encoding::Actor)?;
-            println!("{report}");
-            if let Some(trace) = report.finding("regular").and_then(|finding| finding.trace) {
-                println!("\n{trace}");
-            }
-        }
-        (Some("explore"), _) => {
-            let explorer = Explorer::new(&check(variant, Encoding::Actor)?, ActorCluster::new)?;
-            let listener = listen("127.0.0.1:3000".parse()?).map_err(|error| error.to_string())?;
-            println!("{}: http://127.0.0.1:3000{}", explorer.summary(), explorer.path());
-            return Err(explorer.serve(listener).into());
-        }
-        (Some("simulate"), _) => {
-            for protocol in [Protocol::default(), variant.into()] {
-                let (failures, bytes) = simulate(protocol.clone())?;
-                println!("{protocol:?}: {failures} requests failed, reads returned {bytes} bytes");
-            }
-        }
-        (Some("serve"), Some(file)) => {
-            let config =
-                NodeConfig { protocol: variant.into(), ..NodeConfig::read(file.as_ref())? };
-            UdpServer::open(&config, has("--bootstrap"))?.run()?;
-        }
-        _ => return Err("name what to do: check, explore, simulate, or serve NODE.toml".into()),
-    }
-    Ok(())
+fn main() -> std::process::ExitCode {
+    dynamo::main_with(DigestReads { trusts_any_digest: std::env::var_os("MISTAKE").is_some() })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use dynamo::Status;
+    use dynamo::variant::Protocol;
+    use dynamo::{Check, Encoding, Report, Scenario, Simulation, Snapshot, Status};
+    use std::error::Error;
+
+    const TWO_PUTS: &str = r#"
+        format = 1
+        title = "Two puts, and a get at an owner that may have only the first"
+        cluster = { nodes = 3, n = 3, r = 2, w = 2, quorum = "strict", anti-entropy = "off" }
+        client = [{ steps = ["put k@0", "put k@0", "get k@2"] }]
+        expect = { regular = "holds", converges = "holds" }
+    "#;
+
+    const LOSSY: &str = r#"
+        nodes = 5
+        cluster = { n = 3, r = 3, w = 2, quorum = "strict" }
+        network = { latency = { uniform = { low = 1, high = 2 } }, loss = 0.02 }
+        load = { value-bytes = 1000, mix = { get = 90, update = 10 } }
+    "#;
+
+    fn a_digest_travels(state: &Snapshot) -> bool {
+        let mut own = state.messages().filter_map(|sent| sent.message.of_variant::<DigestReads>());
+        own.any(|msg| matches!(msg, Msg::Digest { .. }))
+    }
+
+    fn no_get_is_leaked(state: &Snapshot) -> bool {
+        state.nodes().all(|node| {
+            let mut gets = node.state_of::<DigestReads>().into_iter().flatten();
+            gets.all(|(id, _)| node.is_pending(*id))
+        })
+    }
+
+    fn check(variant: DigestReads, encoding: Encoding) -> Result<Report, Box<dyn Error>> {
+        let scenario = Scenario::parse(TWO_PUTS, "digest_reads.rs")?;
+        let check = Check::new(&scenario).protocol(variant).encoding(encoding);
+        let check = check.sometimes("a digest travels", a_digest_travels);
+        Ok(check.always("no get is leaked", no_get_is_leaked).run()?)
+    }
+
+    /// Returns the number of failed requests, and the bytes of the replicas' answers to reads.
+    fn simulate(protocol: Protocol) -> Result<(u64, u64), Box<dyn Error>> {
+        let outcome = Simulation { protocol, ..Simulation::parse(LOSSY)? }.run(1)?;
+        Ok((outcome.failures(), outcome.bytes()["read-answer"]))
+    }
 
     const RIGHT: DigestReads = DigestReads { trusts_any_digest: false };
 

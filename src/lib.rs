@@ -24,7 +24,7 @@
 //! |---|---|
 //! | describe a cluster, its clients and faults | [`Scenario`] |
 //! | check it, also with a property of your own | [`Check`], [`Snapshot`] |
-//! | check, simulate and run a protocol idea of your own | [`variant`] |
+//! | check, simulate and run a protocol idea of your own | [`variant`], [`main_with`] |
 //! | read the result | [`Report`], [`Finding`], [`Status`], [`trace`] |
 //! | check your own application, and run it unchanged on real nodes | [`Application`], [`client::Store`] |
 //! | check, explore or spawn it with Stateright | [`actor`] |
@@ -48,6 +48,12 @@ pub use {
     dynamo_models::stateright::{self as actor, Snapshot},
     dynamo_simulator::Simulation,
 };
+
+/// Runs the command `dynamo` with the arguments of this process, and with your [`variant`] of the
+/// protocol in every node and model. Return the result from your `main`.
+pub fn main_with(protocol: impl Into<variant::Protocol>) -> std::process::ExitCode {
+    dynamo_cli::main(protocol.into())
+}
 
 /// The names that the macro `data!` uses, so that a user's crate needs no further dependency.
 #[doc(hidden)]

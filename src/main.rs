@@ -7,5 +7,5 @@ fn main() -> std::process::ExitCode {
     }
     #[cfg(feature = "verify")]
     dynamo_engine::RELEASE_MEMORY.get_or_init(|| dynamo_allocator::release);
-    dynamo_cli::main()
+    dynamo::main_with(dynamo::variant::Protocol::default())
 }

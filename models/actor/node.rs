@@ -5,18 +5,19 @@
 //! durable, and then turns the effects into Stateright's commands.
 
 use crate::message::{Msg, OwnedTimer};
-use dynamo_cluster_model::{ClusterModel, Disk, ModelError, Variant, expire};
+use dynamo_cluster_model::{ClusterModel, Disk, ModelError, Variant, expire, write_node};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ambient, Delay, Effect, Effects, Input, Start, Timer};
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
 use dynamo_protocol::membership::Command;
 use dynamo_protocol::node::Node;
-use dynamo_protocol::store::RecordKey;
+use dynamo_protocol::store::{Record, RecordKey};
 use dynamo_protocol::versions::{Epoch, Incarnation, Stamp};
 use dynamo_scenario::Scenario;
 use stateright::actor::{Actor, Id, Out};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::net::SocketAddrV4;
 use std::sync::Arc;
@@ -42,10 +43,12 @@ pub(crate) enum Machine {
     Real,
     /// In a model, the checker sets these values before each step.
     Model(Ambient, Start),
+    /// In a plain `ActorModel`, the clock stands still, and the disk gives the next epoch.
+    Plain,
 }
 
 /// The in-memory state of a [`NodeActor`].
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct NodeState {
     pub(crate) node: Node<Disk>,
     /// For each pending request, the address of the client that sent it.
@@ -97,7 +100,7 @@ impl Actor for NodeActor {
     }
 
     fn on_msg(&self, _: Id, state: &mut Cow<NodeState>, src: Id, msg: Msg, out: &mut Out<Self>) {
-        let ambient = self.machine.ambient();
+        let ambient = self.machine.ambient(state.node.store());
         let input = match (msg, self.nodes.iter().position(|node| *node == src)) {
             (Msg::Ask(request), _) => {
                 state.to_mut().callers.insert(request.id, src);
@@ -179,6 +182,19 @@ impl NodeActor {
         Ok(nodes.iter().copied().zip(actors).collect())
     }
 
+    /// Builds deterministic actors for your own [`ActorModel`](stateright::actor::ActorModel). Add
+    /// them first and in this order, so that node `n` is actor `n`. Their clocks stand still, so
+    /// under last-writer-wins all puts have one timestamp.
+    pub fn for_model(scenario: &Scenario) -> Result<Vec<NodeActor>, ModelError> {
+        Ok(NodeActor::plain(&ClusterModel::new(scenario)?))
+    }
+
+    pub(crate) fn plain(model: &ClusterModel) -> Vec<NodeActor> {
+        let nodes = (0..usize::from(model.scenario().cluster.nodes)).map(Id::from).collect();
+        let actors = NodeActor::all(model, &nodes).into_iter();
+        actors.map(|actor| NodeActor { machine: Machine::Plain, ..actor }).collect()
+    }
+
     pub(crate) fn all(model: &ClusterModel, nodes: &Arc<[Id]>) -> Vec<NodeActor> {
         let actor = |id| NodeActor {
             config: model.config().clone(),
@@ -198,7 +214,7 @@ impl NodeActor {
         // the node before its writes are saved.
         if *node.store() != before {
             out.save(match self.machine {
-                Machine::Model(..) => node.store().after_crash(),
+                Machine::Model(..) | Machine::Plain => node.store().after_crash(),
                 // A spawned actor gets no later flush event, so save its buffered writes now.
                 Machine::Real => node.store().flushed(),
             });
@@ -250,10 +266,11 @@ fn duration(delay: Delay) -> Duration {
 }
 
 impl Machine {
-    fn ambient(self) -> Ambient {
+    fn ambient(self, disk: &Disk) -> Ambient {
         match self {
             Machine::Model(ambient, _) => ambient,
             Machine::Real => Ambient { stamp: Stamp(now()), epoch: Epoch(now()) },
+            Machine::Plain => Ambient { stamp: Stamp(0), epoch: unused_epoch(disk) },
         }
     }
 
@@ -262,8 +279,20 @@ impl Machine {
             Machine::Model(_, start) => start,
             Machine::Real if has_disk => Start::Restart { latest: ClientId(now()) },
             Machine::Real => Start::Bootstrap { incarnation: Incarnation(now()) },
+            Machine::Plain if has_disk => Start::Restart { latest: ClientId(0) },
+            Machine::Plain => Start::Bootstrap { incarnation: Incarnation(0) },
         }
     }
+}
+
+/// Returns the epoch after the highest one on the disk. It is unused, because a node saves each
+/// epoch as soon as it uses it.
+fn unused_epoch(disk: &Disk) -> Epoch {
+    let next = disk.records().filter_map(|(_, record)| match record {
+        Record::Counter { epoch, .. } => Some(epoch.0 + 1),
+        _ => None,
+    });
+    Epoch(next.max().unwrap_or(0))
 }
 
 /// Microseconds since 1970, strictly increasing within a process.
@@ -275,6 +304,11 @@ pub(crate) fn now() -> u64 {
 }
 
 impl NodeState {
+    /// The protocol's node, with its disk.
+    pub fn node(&self) -> &Node<Disk> {
+        &self.node
+    }
+
     pub(crate) fn of(node: Node<Disk>) -> NodeState {
         NodeState {
             node,
@@ -284,6 +318,15 @@ impl NodeState {
         }
     }
 }
+
+/// Prints the node's copies and open requests, which is what the Explorer shows of an actor.
+impl fmt::Debug for NodeState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write_node(f, &self.node)
+    }
+}
+
+impl Eq for NodeState {}
 
 impl PartialEq for NodeState {
     fn eq(&self, other: &NodeState) -> bool {

@@ -125,17 +125,17 @@ impl Claim {
             Claim::Holds(property) => !state.violated().has(*property),
             Claim::Reaches(mechanism) => state.reached.has(*mechanism as u32),
             Claim::Goal => state.reached.include(goal),
-            Claim::Outcome => state.violated().has(Property::Linearizable),
+            Claim::Outcome => state.violated().has(Property::NotTheOutcome),
             Claim::User(own) => own.is_true(cluster, state),
         }
     }
 
     /// Returns the property whose bit in the cluster model's `violated` set corresponds to this
-    /// claim. An outcome has no bit of its own, and uses that of `linearizable`.
+    /// claim.
     pub(crate) fn flag(&self) -> Option<Property> {
         match self {
             Claim::Holds(property) => Some(*property),
-            Claim::Outcome => Some(Property::Linearizable),
+            Claim::Outcome => Some(Property::NotTheOutcome),
             Claim::Reaches(_) | Claim::Goal | Claim::User(_) => None,
         }
     }

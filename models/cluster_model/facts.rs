@@ -154,3 +154,16 @@ impl ClusterModel {
         ClusterModel { reached: None, ..self.clone() }
     }
 }
+
+impl ClusterModel {
+    /// Returns a phrase about state-space reductions, for the report's summary of what was checked.
+    /// The phrase is empty by default (message pruning on, symmetry reduction off).
+    pub fn leaves_out(&self) -> &'static str {
+        match (self.is_unpruned, self.is_symmetric()) {
+            (true, _) if self.scenario.search.delays.is_some() => ", nothing else left out",
+            (true, _) => ", nothing left out",
+            (false, true) => ", clients that are alike begin in their order",
+            (false, false) => "",
+        }
+    }
+}

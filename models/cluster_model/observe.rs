@@ -30,6 +30,7 @@ impl ClusterModel {
             property,
             Property::Regular
                 | Property::Linearizable
+                | Property::NotTheOutcome
                 | Property::NoFalseFailure
                 | Property::Refines
                 | Property::NoSiblings

@@ -95,7 +95,9 @@ fn condition<M: Judged>(property: Question) -> Option<Condition<M>> {
         Refines,
         NoSiblings,
         NoLostItem,
-        NoReturnedItem
+        NoReturnedItem,
+        NoPanic,
+        NotTheOutcome
     )
 }
 

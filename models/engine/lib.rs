@@ -50,6 +50,7 @@ mod limits;
 mod memory;
 #[cfg(feature = "stateright")]
 mod model;
+pub mod panics;
 mod property;
 mod resume;
 mod search;

@@ -62,6 +62,12 @@ named! {
         /// missed an add of that item.
         NoReturnedItem = "no-returned-item",
     }
+    unlisted {
+        /// No step of a user's variant of the protocol panics. Every check of a variant tests it.
+        NoPanic = "no-panic",
+        /// The clients do not get the answers of the outcome that a search seeks.
+        NotTheOutcome = "not the sought outcome",
+    }
 }
 
 /// The part of a run that a property depends on. This decides when the property is evaluated.
@@ -81,7 +87,26 @@ pub enum Subject {
 impl Property {
     /// Returns a one-sentence description of the property.
     pub const fn meaning(self) -> &'static str {
-        Property::NAMES[self as usize].1
+        match self {
+            Property::NoPanic => "No step of the variant panics.",
+            Property::NotTheOutcome => "The clients do not get the sought answers.",
+            _ => Property::NAMES[self as usize].1,
+        }
+    }
+
+    /// Returns the property whose discriminant is `number`, or `None` if there is none.
+    pub const fn numbered(number: usize) -> Option<Property> {
+        match number.checked_sub(Property::ALL.len()) {
+            None => Some(Property::ALL[number]),
+            Some(0) => Some(Property::NoPanic),
+            Some(1) => Some(Property::NotTheOutcome),
+            Some(_) => None,
+        }
+    }
+
+    /// Whether only a model that records the clients' operations can evaluate the property.
+    pub const fn needs_history(self) -> bool {
+        matches!(self, Property::Linearizable | Property::NotTheOutcome)
     }
 
     /// Returns the part of a run that the property depends on.
@@ -107,6 +132,8 @@ impl Property {
             Property::NoSiblings => Subject::Stores,
             Property::NoLostItem => Subject::Stores,
             Property::NoReturnedItem => Subject::Stores,
+            Property::NoPanic => Subject::Step,
+            Property::NotTheOutcome => Subject::Answer,
         }
     }
 

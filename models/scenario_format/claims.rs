@@ -104,13 +104,11 @@ impl Scenario {
     }
 
     /// Returns this scenario with a single goal: to find a run that matches `sought`.
-    ///
-    /// The search reports such a run as a counterexample to `linearizable`. That is the only
-    /// property whose model records all answers.
+    /// The search reports such a run as a violation of [`Property::NotTheOutcome`].
     #[must_use]
     pub fn seeking(mut self, sought: Sought) -> Scenario {
         self.sought = Some(sought);
-        Scenario { expect: vec![(Property::Linearizable, None)], reaches: Vec::new(), ..self }
+        Scenario { expect: vec![(Property::NotTheOutcome, None)], reaches: Vec::new(), ..self }
     }
 
     /// Undoes [`Scenario::seeking`]: restores the properties and the outcomes that `original` asks

@@ -135,6 +135,7 @@ pub use down::Down;
 pub use dynamo_properties::{Property, Subject};
 pub use dynamo_protocol::cart::Merge;
 pub use dynamo_protocol::settings::{DurabilityMode as Durability, Quorum, ReadRepair, Settings};
+pub use dynamo_protocol::variant::Protocol;
 pub use dynamo_protocol::versions::Versioning;
 pub use error::{Problem, ScenarioError};
 pub use exhibit::{Enumerated, Exhibit, Museum};
@@ -284,6 +285,8 @@ pub struct Scenario {
     pub sought: Option<Sought>,
     /// How the user wrote the scenario.
     pub spelling: Spelling,
+    /// The protocol that the nodes run: the shipped one, or a user's variant. No file can set it.
+    pub protocol: Protocol,
 }
 
 impl Scenario {
@@ -453,6 +456,7 @@ impl Scenario {
             outcomes: Vec::new(),
             sought: None,
             spelling: Spelling::default(),
+            protocol: Protocol::default(),
         }
     }
 

@@ -33,6 +33,7 @@ impl Scenario {
             expect: _,
             outcomes: _,
             sought: _,
+            protocol: _,
             // This function ignores these fields. Each shortcut (the abstraction, the symmetry
             // reduction and the plain actor model) has its own conditions on them.
             schedule: _,

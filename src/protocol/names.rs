@@ -27,7 +27,8 @@ impl Problem {
 /// `FromStr`, and serialises as these names. The string after the enum's name is the noun that
 /// error messages use for its values. The documentation of a variant is also its help text, so
 /// write it as one sentence for users. A variant may have aliases, each after a `|`. They are
-/// accepted as input, but never printed.
+/// accepted as input, but never printed. The variants in a final block `unlisted { … }` have names
+/// too, but `ALL`, `NAMES` and error messages omit them.
 #[macro_export]
 macro_rules! named {
     (
@@ -35,12 +36,14 @@ macro_rules! named {
         pub enum $Type:ident: $what:literal {
             $($(#[doc = $about:literal])* $Variant:ident = $name:literal $(| $alias:literal)*,)+
         }
+        $(unlisted { $($(#[doc = $more:literal])* $Unlisted:ident = $own:literal,)+ })?
     ) => {
         $(#[$meta])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         #[derive(serde::Serialize, serde::Deserialize)]
         pub enum $Type {
             $($(#[doc = $about])* #[serde(rename = $name $(, alias = $alias)*)] $Variant,)+
+            $($($(#[doc = $more])* #[serde(rename = $own)] $Unlisted,)+)?
         }
 
         impl $Type {
@@ -55,6 +58,7 @@ macro_rules! named {
             pub const fn name(self) -> &'static str {
                 match self {
                     $(Self::$Variant => $name,)+
+                    $($(Self::$Unlisted => $own,)+)?
                 }
             }
         }
@@ -71,6 +75,7 @@ macro_rules! named {
             fn from_str(text: &str) -> Result<Self, Self::Err> {
                 match text {
                     $($name $(| $alias)* => Ok(Self::$Variant),)+
+                    $($($own => Ok(Self::$Unlisted),)+)?
                     _ => Err($crate::names::unknown($what, text, &[$($name),+])),
                 }
             }

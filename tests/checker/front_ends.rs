@@ -87,7 +87,8 @@ fn cases() -> &'static [(PathBuf, Vec<Conclusion>)] {
             let report = Check::new(&Scenario::load(&file).unwrap()).with_examples().run().unwrap();
             assert_eq!(report.outcome(), Outcome::AsExpected, "{report}");
             let expected = report.conclusions();
-            said += &format!("{report} {}", caveats(&expected).join(" "));
+            said += &format!("{report:#} {}", caveats(&expected).join(" "));
+            said.extend(expected.iter().map(Conclusion::to_string));
             said.extend(expected.iter().filter_map(Conclusion::cause));
             cases.push((file, expected));
         }

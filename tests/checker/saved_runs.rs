@@ -5,7 +5,7 @@
 use crate::support::{command, file, finish};
 use std::path::Path;
 
-/// The run of this scenario is found after over 100,000 states, which take seconds.
+/// The run of this scenario is found after more states than a check needs to save it.
 const LIVELOCK: &str = r#"format = 1
 cluster = { nodes = 3, n = 3, r = 2, w = 2, reap = "on" }
 client = [{ steps = ["put k", "get k", "delete k"] }]

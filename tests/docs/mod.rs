@@ -27,7 +27,6 @@ mod own;
 mod page;
 mod reader;
 mod reference;
-mod variant;
 
 use crate::support::root;
 use dynamo_cli::report::topics::TOPICS;

@@ -1,5 +1,4 @@
 use dynamo::variant::{Input, Operation, Out, Role, Variant, data};
-use dynamo::{Check, Scenario, Simulation, Status};
 use std::time::Duration;
 
 /// A node collects puts for 5 ms, and then starts them together.
@@ -39,27 +38,6 @@ impl Variant for Batching {
     }
 }
 
-const SCENARIO: &str = r#"
-    format = 1
-    title = "Two writers at one node"
-    cluster = { nodes = 2, n = 2, r = 1, w = 2, anti-entropy = "off" }
-    client = [{ steps = ["put cart@0"] }, { steps = ["put cart@0"] }]
-"#;
-
-pub fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let scenario = Scenario::parse(SCENARIO, "mine.toml")?;
-    let report = Check::new(&scenario).protocol(Batching).run()?;
-    println!("{report}");
-    assert_eq!(report.finding("no-lost-write").ok_or("not asked")?.status, Status::Holds);
-
-    let simulation = Simulation::parse("nodes = 5\ncluster = { n = 3, r = 2, w = 2 }")?;
-    let outcome = Simulation { protocol: Batching.into(), ..simulation }.run(1)?;
-    println!("A put takes {:.1} ms on average.", outcome.put_ms.mean());
-    assert_eq!(outcome.failures(), 0);
-    Ok(())
-}
-
-#[test]
-fn the_program_runs() {
-    main().unwrap();
+pub fn main() -> std::process::ExitCode {
+    dynamo::main_with(Batching)
 }

@@ -11,6 +11,7 @@ mod participant;
 pub use participant::{Participant, ParticipantState, Saved};
 
 use crate::message::{Msg, OwnedTimer};
+use crate::node::NodeActor;
 use dynamo_cluster_model::hashed::Hashed;
 use dynamo_cluster_model::observe::Seen;
 use dynamo_cluster_model::stateright::{JudgedActor, properties, with_dummy};
@@ -119,16 +120,12 @@ impl ActorEncoding {
     }
 
     pub fn model(&self) -> Encoded {
-        let nodes = usize::from(self.model.scenario().cluster.nodes);
         let faults = self.model.scenario().faults;
-        let node = |index: usize| {
-            let (config, id) = (self.model.config().clone(), NodeId(index as u64));
-            Participant::Node { config, id, nodes, has_timers: self.has_timers }
-        };
+        let node = |actor| Participant::Node { actor, has_timers: self.has_timers };
         let client = |client| Participant::Client { model: self.model.clone(), client };
         let lossy = if faults[Fault::Drop] > 0 { LossyNetwork::Yes } else { LossyNetwork::No };
         let mut model = Encoded::new(self.model.clone(), ())
-            .actors((0..nodes).map(node))
+            .actors(NodeActor::plain(&self.model).into_iter().map(node))
             .actors((0..self.model.plan().clients()).map(client))
             .init_network(Network::new_unordered_nonduplicating([]))
             .lossy_network(lossy)
@@ -179,7 +176,8 @@ fn answer_in_flight(state: &EncodedState, is_open: &dyn Fn(RequestId) -> bool) -
 /// Converts a state of the actors into a state of the cluster model, and evaluates its properties.
 pub fn observed(model: &ClusterModel, state: &EncodedState) -> State {
     let nodes = state.actor_states.iter().enumerate().filter_map(|(index, actor)| match &**actor {
-        ParticipantState::Node(node) => {
+        ParticipantState::Node(actor) => {
+            let node = actor.node();
             let timers = state.timers_set[index].iter().map(|&(_, timer)| timer).collect();
             let process = match state.crashed[index] {
                 true => Process::Down(node.store().clone()),
@@ -192,14 +190,7 @@ pub fn observed(model: &ClusterModel, state: &EncodedState) -> State {
     let message = |message: stateright::actor::Envelope<&Msg>| match message.msg {
         Msg::Peer(view, content) => {
             let [from, to] = [message.src, message.dst].map(|id| NodeId(usize::from(id) as u64));
-            Some(Hashed::new(Envelope {
-                from,
-                to,
-                view: *view,
-                message: content.clone(),
-                orphan: false,
-                dying: 0,
-            }))
+            Some(Hashed::new(Envelope::new(from, to, *view, content.clone())))
         }
         Msg::Ask(_) | Msg::Answer(..) => None,
     };

@@ -4,11 +4,11 @@
 //! gets the recorded replies. At its first request without a reply, it is stopped by unwinding.
 
 use super::{ApplicationError, Failed, Store};
-use std::cell::{Cell, RefCell};
+use dynamo_engine::panics;
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::fmt::{self, Debug};
-use std::panic::{self, AssertUnwindSafe};
-use std::sync::Once;
+use std::panic;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Request {
@@ -70,7 +70,7 @@ pub(super) struct Closures<'a, T> {
 impl<T: Debug + PartialEq> Closures<'_, T> {
     fn replay(&self, client: usize, replies: &Replies) -> Result<Next<T>, ApplicationError> {
         let mut store = Replay { replies, done: 0, unanswered: None, just_read: BTreeSet::new() };
-        let result = quietly(|| (self.clients[client])(&mut store));
+        let result = panics::catch(|| (self.clients[client])(&mut store));
         let next = match (store.unanswered, result) {
             (Some(request), _) => Next::Sends(request),
             (None, Ok(result)) => Next::Returns(result),
@@ -127,7 +127,7 @@ impl<T: Debug + PartialEq> Program for Closures<'_, T> {
             judged.words = format!("the clients return {results:?}");
         }
         for (goal, (condition, sought)) in self.conditions.iter().enumerate() {
-            match quietly(|| condition(&results)) {
+            match panics::catch(|| condition(&results)) {
                 Ok(value) => judged.goals.extend((value == *sought).then_some(goal)),
                 Err(message) => {
                     judged.goals.extend((!sought).then_some(goal));
@@ -197,38 +197,6 @@ impl Store for Replay<'_> {
         self.just_read.remove(key);
         Ok(())
     }
-}
-
-thread_local! {
-    static IS_QUIET: Cell<bool> = const { Cell::new(false) };
-    static PANIC_LOCATION: RefCell<String> = const { RefCell::new(String::new()) };
-}
-
-/// Runs `code`, and turns a panic into an error text such as `at main.rs:7:5: no sibling`. The
-/// panic is not printed, because the search tries many answers that the cluster can never give.
-fn quietly<T>(code: impl FnOnce() -> T) -> Result<T, String> {
-    install_hook();
-    let was_quiet = IS_QUIET.replace(true);
-    let result = panic::catch_unwind(AssertUnwindSafe(code));
-    IS_QUIET.set(was_quiet);
-    result.map_err(|payload| {
-        let text = payload.downcast_ref::<String>().map(String::as_str);
-        let text = text.or(payload.downcast_ref::<&str>().copied()).unwrap_or("no message");
-        format!("at {}: {}", PANIC_LOCATION.take(), text.replace('\n', " "))
-    })
-}
-
-/// Installs, once per process, a panic hook that records the location of a panic inside `quietly`
-/// and prints nothing. The hook passes all other panics to the previous hook.
-fn install_hook() {
-    static HOOK: Once = Once::new();
-    HOOK.call_once(|| {
-        let usual = panic::take_hook();
-        panic::set_hook(Box::new(move |info| match info.location() {
-            Some(location) if IS_QUIET.get() => PANIC_LOCATION.set(location.to_string()),
-            _ => usual(info),
-        }));
-    });
 }
 
 impl Request {

@@ -202,7 +202,8 @@ impl Report {
 
 /// Behaviours of real nodes that the model leaves out, because the standard protocol does not
 /// depend on them. A variant may depend on them, so the report on a variant lists them as gaps.
-const HIDDEN_FROM_VARIANTS: [&str; 3] = [
+const HIDDEN_FROM_VARIANTS: [&str; 4] = [
+    "three or more equal messages in flight",
     "placements that differ only in the ids of nodes",
     "gossip between nodes that agree",
     "real time: the clock advances only with each put",

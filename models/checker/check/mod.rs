@@ -38,7 +38,7 @@
 //!   past searches only the continuations of that part. The scenario's table `[past]` is something
 //!   else: it lists writes that have happened before the search begins.
 //! - The *flag* of a goal is the property that the model notes as violated in a state that meets
-//!   the goal. An outcome has no flag of its own, and borrows that of `linearizable`.
+//!   the goal.
 //! - *Marks* are coverage bits. A step sets one bit for each mechanism that it uses, such as read
 //!   repair. Further bits note other events, such as the violation of a premise.
 //!
@@ -128,9 +128,11 @@ pub use assumptions::{Assumption, Variation};
 pub use builder::Check;
 pub use conclusions::caption::{Caption, settings_line};
 pub use conclusions::conclusion::{Conclusion, caveats, placements, remarks};
+pub use conclusions::counts::VerdictCounts;
 pub use conclusions::header::Label;
 pub use conclusions::known::{Known, Theorem};
 pub use conclusions::method::method_line;
+pub use conclusions::printer::{Paragraph, ReportPrinter};
 pub(crate) use deadline::Deadline;
 pub use delays::with_delays;
 pub use delays::{Cleared, Runs};

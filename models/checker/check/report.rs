@@ -1,6 +1,5 @@
 //! [`Report`], the result of a whole check: its searches, and one list of findings.
 
-use super::conclusions::conclusion::placements;
 use super::monitor::UserProperties;
 use super::planning::goal::Goal;
 use super::planning::placed_models::PlacedModels;
@@ -12,7 +11,6 @@ use crate::cluster_model::{Action, ClusterModel, Kind};
 use crate::scenario::{ClientOutcome, Mechanism, Property};
 use crate::search::{Coverage, Exploration, Limits, Marks, Stopped};
 use std::collections::BTreeSet;
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -35,9 +33,9 @@ pub struct Report {
     /// The number of steps of the protocol code that the searches have compared with the model of
     /// the proofs. It is `None` if there are none, or if the proofs do not apply to this code.
     pub(crate) followed_steps: Option<u64>,
-    /// If the check has stopped although it could have searched further, this phrase names the fixed
-    /// effort that it has used up.
-    pub(crate) spent_effort: Option<&'static str>,
+    /// If the check has stopped although it could have searched further, this is the fixed effort that
+    /// it has used up.
+    pub(crate) spent_effort: Option<FixedEffort>,
     /// Whether a client omits a write in some run, because its get of the key has failed.
     pub(crate) omits_writes: bool,
     pub(crate) limits_left: Limits,
@@ -48,8 +46,14 @@ pub struct Report {
     pub(crate) application: Option<String>,
 }
 
-pub(crate) const EFFORT_OF_QUICK_CHECK: &str = "the effort of a quick check";
-pub(crate) const EFFORT_BEYOND_PROOF: &str = "the fixed effort for what seems too large to prove";
+/// The reason why a check has ended by itself with open verdicts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FixedEffort {
+    /// The check is quick, as with `--quick` or a variant.
+    Quick,
+    /// The open verdicts seem too large to prove.
+    BeyondProof,
+}
 
 /// The list of all combinations of answers that the clients of a scenario can get.
 #[derive(Clone, Debug)]
@@ -305,7 +309,7 @@ impl Report {
     /// Whether the check has ended by itself, because its open verdicts are probably too large to
     /// prove. A limit on time or states would let it search further.
     pub fn is_beyond_proof(&self) -> bool {
-        self.spent_effort == Some(EFFORT_BEYOND_PROOF)
+        self.spent_effort == Some(FixedEffort::BeyondProof)
     }
 
     pub(crate) fn limit_in(&self, space: &SearchSpace) -> Option<&'static str> {
@@ -313,42 +317,15 @@ impl Report {
         // In the first three cases, the check knows a more exact reason than the search engine.
         Some(match stopped {
             Stopped::BrokenPremise => "a violation of only-merges",
-            Stopped::States => self.spent_effort.unwrap_or(stopped.reason()),
+            Stopped::States => match self.spent_effort {
+                Some(FixedEffort::Quick) => "the effort of a quick check",
+                Some(FixedEffort::BeyondProof) => {
+                    "the fixed effort for what seems too large to prove"
+                }
+                None => stopped.reason(),
+            },
             Stopped::StatesAhead if self.is_stuck_within_bound() => "the bound on delays",
             _ => stopped.reason(),
         })
-    }
-}
-
-/// Prints one line for each result, then the caveats, and then one line that says what was checked.
-impl fmt::Display for Report {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let variant = self.model.variant();
-        if variant.changes_the_protocol() {
-            let name = variant.protocol.name();
-            let name = name.map_or("a variant".into(), |name| format!("the variant {name}"));
-            let off = "the abstraction, symmetry and pruning are off";
-            writeln!(f, "Protocol: {name}. No theorem applies, and {off}.")?;
-        }
-        let conclusions = self.conclusions();
-        for conclusion in &conclusions {
-            writeln!(f, "{conclusion}")?;
-            // A report on a user's own client code also has details for each result.
-            if self.application.is_some() {
-                for detail in conclusion.details() {
-                    writeln!(f, "  {detail}")?;
-                }
-            }
-        }
-        for placement_caveat in placements(&conclusions) {
-            writeln!(f, "{placement_caveat}")?;
-        }
-        for mechanism in self.unreached() {
-            writeln!(f, "{mechanism}: not reached")?;
-        }
-        for gap in self.not_covered() {
-            writeln!(f, "not covered: {gap}")?;
-        }
-        write!(f, "bounds: {}", self.bounds())
     }
 }

@@ -38,8 +38,8 @@ impl<M: Encodes> States<'_, M> {
     }
 
     fn search_from(&self, run: &Trace) -> Result<Ahead, String> {
-        if !run.model.variant().is_shipped() {
-            return Err("A run of a variant cannot be continued.".into());
+        if run.model.variant().replaces_handle() {
+            return Err("A run with a planted bug cannot be continued.".into());
         }
         let report = &self.explorer.report;
         let scenario = run.model.scenario().clone().asking_as(report.model.scenario());

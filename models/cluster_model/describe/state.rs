@@ -91,7 +91,7 @@ fn write_running(
     f.write_str("holds")?;
     write_disk(f, node.store(), numbering)?;
     write_list(f, "pending", node.pending().map(|request| numbering.map(&request)))?;
-    if let Some(state) = node.describe_variant(numbering) {
+    if let Some(state) = node.describe_variant(numbering).filter(|state| state != "()") {
         write!(f, "; {state}")?;
     }
     write_list(f, "suspects", node.suspects().map(|peer| numbering.node(peer)))

@@ -39,7 +39,7 @@ impl ClusterModel {
             let digest = node.membership()?.digest();
             let message = AnyLayout::Gossip { digest, done: true, asks: false }.into();
             let (to, view) = (node.id(), node.view());
-            let gossip = Envelope { from, to, view, message, orphan: false, dying: 0 };
+            let gossip = Envelope::new(from, to, view, message);
             let event = Event::Message(Hashed::new(gossip), Ambient::default());
             match self.step_of_copy(&copy, &event) {
                 Ok(after) => copy = after,

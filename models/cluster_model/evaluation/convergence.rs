@@ -3,6 +3,7 @@
 
 use super::shown::is_outside;
 use crate::rules::ClusterModel;
+use crate::rules::pruning::LONGEST_CHAT;
 use crate::state::{Disk, Host, State};
 use dynamo_engine::Goal;
 use dynamo_properties::bounded_history::Puts;
@@ -99,8 +100,16 @@ impl ClusterModel {
         !(self.config().settings().reap && is_outside(host))
     }
 
+    /// Whether no message in flight keeps the replicas from counting as agreed. A variant may send
+    /// for ever, as a failure detector does. If such a message changes a copy, the state after its
+    /// delivery shows that.
     fn is_quiet(&self, state: &State) -> bool {
-        state.network.iter().all(|it| self.is_dead(state, it) || self.is_idle_outside(state, it))
+        let is_variant = self.variant().changes_the_protocol();
+        state.network.iter().all(|sent| {
+            self.is_dead(state, sent)
+                || self.is_idle_outside(state, sent)
+                || (is_variant && (sent.is_chatter() || self.is_idle(state, sent, LONGEST_CHAT)))
+        })
     }
 
     /// Checks that the owners of each key have equal copies. Also checks that the owners have

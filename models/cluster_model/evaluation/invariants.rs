@@ -160,8 +160,7 @@ impl ClusterModel {
         let of_get = |holds: &dyn Fn(Puts) -> bool| answered.returned.is_none_or(holds);
         match property {
             Property::Linearizable => {
-                self.seeks_outcome()
-                    || (!answered.is_invented && self.linearizable(state, answered.key))
+                !answered.is_invented && self.linearizable(state, answered.key)
             }
             Property::NoFalseFailure => !answered.failed || self.has_met_a_fault(state),
             Property::ReadYourWrites => of_get(&|returned| ghost.covers(returned, answered.own)),
@@ -176,6 +175,8 @@ impl ClusterModel {
             }),
             // A single answer to a client cannot violate the following properties.
             Property::NoLostWrite
+            | Property::NoPanic
+            | Property::NotTheOutcome
             | Property::UniqueDots
             | Property::NoFalseConcurrency
             | Property::BoundedSiblings

@@ -75,7 +75,7 @@ impl ClusterModel {
         if self.seeks_outcome() && self.has_history() {
             let is_sought = self.scenario().seeks(&self.outcome(state))
                 && self.scenario().sought_conditions().iter().all(|it| state.meets(*it));
-            state.violated.judge(Property::Linearizable, !is_sought);
+            state.violated.judge(Property::NotTheOutcome, !is_sought);
         }
     }
 }

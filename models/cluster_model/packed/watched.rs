@@ -2,7 +2,7 @@
 //! steps that a search has computed and then discarded.
 
 use super::Packed;
-use crate::model::space::{DEVIATED, FALSE_REFUSAL};
+use crate::model::space::{DEVIATED, FALSE_REFUSAL, PANICKED};
 use dynamo_engine::Marks;
 use std::sync::atomic::Ordering;
 
@@ -29,5 +29,5 @@ impl Packed {
 /// such as a step that violates `refines`. Clears the coverage flags, which say which protocol
 /// mechanisms a run has used.
 pub fn premise_marks(marks: Marks) -> Marks {
-    Marks(marks.0 >> FALSE_REFUSAL << FALSE_REFUSAL)
+    Marks(marks.0 >> PANICKED << PANICKED)
 }

@@ -2,9 +2,11 @@
 //! `state/numbering.rs`). Use the results only for printing: their ids no longer match the model's
 //! states.
 
+use super::variant::timer_text;
 use super::{Event, Step, Trace};
 use crate::state::Action;
 use crate::state::action::FAULT;
+use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::Request;
 
@@ -34,9 +36,22 @@ impl Trace {
         }
         let is_marked = self.place_of(step).map_or(action.is_fault(), |at| self.spends_a_fault(at));
         let mark = if is_marked { FAULT } else { "" };
-        let text = format!("{mark}{}", action.unmarked(&|nodes| numbering.names(nodes)));
+        let mut text = format!("{mark}{}", action.unmarked(&|nodes| numbering.names(nodes)));
+        if let Some((name, with_fields)) = self.timer_of_variant(step) {
+            text = text.replace(&name, &with_fields);
+        }
         let events = step.events.iter().map(|event| self.shown_event(event)).collect();
         Step { action, text, events, ..step.clone() }
+    }
+
+    /// If `step` fires a timer of a variant, returns that timer's stable name, and its text with
+    /// fields.
+    pub(super) fn timer_of_variant(&self, step: &Step) -> Option<(String, String)> {
+        let Action::Fire { node, timer: timer @ Timer::Custom(_), .. } = step.action else {
+            return None;
+        };
+        let host = self.before(self.place_of(step)?).host(node);
+        Some((timer.to_string(), timer_text(host, timer, &self.model.numbering())?))
     }
 
     pub(super) fn shown_event(&self, event: &Event) -> Event {

@@ -105,7 +105,7 @@ fn own_properties_get_the_bound_and_its_interim_answers() {
         crate::verdicts_only(&scenario).always("one key", |state| state.keys().count() == 1);
     let report = check.early_findings(|it| told.push((it.status, it.cleared()[0].runs))).run();
     let text = report.unwrap().to_string();
-    assert!(text.contains("one key: holds with up to 2 delays\n"), "{text}");
+    assert!(text.contains("one key holds with up to 2 delays.\n"), "{text}");
     assert_eq!(told.first(), Some(&(Status::Inconclusive, Runs::UpTo(1))));
     assert_eq!(told.last(), Some(&(Status::Holds, Runs::UpTo(2))));
 }

@@ -93,7 +93,7 @@ fn cluster_projection((state, answers): &(State, Vec<Vec<Answer>>)) -> Projectio
 
 fn actor_projection(state: &EncodedState) -> Projection {
     let nodes = state.actor_states.iter().filter_map(|actor| match &**actor {
-        ParticipantState::Node(node) => Some(Node::clone(node)),
+        ParticipantState::Node(actor) => Some(actor.node().clone()),
         ParticipantState::Client(_) => None,
     });
     (nodes.collect(), seen(state).into_iter().map(|seen| seen.answers).collect())

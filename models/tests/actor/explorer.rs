@@ -64,12 +64,12 @@ fn the_properties_and_goals_of_a_user_are_listed() {
 
 #[test]
 fn a_panic_of_the_model_ends_the_serving() {
-    // The variant works during the check, and panics only once the Explorer serves.
+    // The property works during the check, and panics only once the Explorer serves.
     static IS_SERVING: AtomicBool = AtomicBool::new(false);
     let scenario = Scenario::parse(ONE_COPY, "one copy").expect("a scenario");
-    let check = Check::new(&scenario).variant(|node, input| {
-        assert!(!IS_SERVING.load(Ordering::SeqCst), "a mistake in the variant");
-        node.handle(input)
+    let check = Check::new(&scenario).always("it", |_| {
+        assert!(!IS_SERVING.load(Ordering::SeqCst), "a mistake in the property");
+        true
     });
     let explorer =
         Explorer::new(&check.run().expect("a report"), ActorCluster::new).expect("a page");

@@ -140,7 +140,7 @@ pub(crate) fn node(id: u64) -> NodeId {
 /// sender uses now.
 pub(crate) fn envelope(state: &State, from: NodeId, to: NodeId, message: Message) -> Envelope {
     let view = state.up(from).map(|node| node.view()).unwrap_or_default();
-    Envelope { from, to, view, message, orphan: false, dying: 0 }
+    Envelope::new(from, to, view, message)
 }
 
 /// Delivers a message that no node has sent.

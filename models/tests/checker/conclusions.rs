@@ -243,6 +243,6 @@ fn a_verdict_names_late_puts_if_a_put_can_fail() {
         let rest = format!("faults.{fault} = 1\n{goal} = '?'");
         let asked = crate::scenario("nodes=1, n=1, r=1, w=1", "put k, get k", &rest);
         let report = Check::new(&asked).with_variations(false).run().unwrap();
-        assert_eq!(report.to_string().contains("has given up"), is_named, "{rest}: {report}");
+        assert_eq!(format!("{report:#}").contains("has given up"), is_named, "{rest}: {report}");
     }
 }

@@ -86,5 +86,5 @@ fn a_livelock_is_shown_with_its_cycle() {
 #[test]
 fn a_condition_that_is_true_from_the_start_is_empty() {
     let report = Check::new(&lossy("on", "")).eventually("it", |_| true).run().unwrap();
-    assert!(report.to_string().contains("it: holds, but it is true from the start"), "{report}");
+    assert!(report.to_string().contains("it holds, but it is true from the start"), "{report}");
 }

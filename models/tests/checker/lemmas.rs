@@ -64,7 +64,7 @@ fn a_lemma_within_a_bound_gives_a_bounded_never() {
     let cluster = "nodes = 3, n = 3, r = 2, w = 2, quorum = 'strict'";
     let report =
         Check::new(&scenario(cluster, &["put k, get k", "put k, get k"], &rest)).run().unwrap();
-    assert!(report.to_string().contains(": never with up to 2 delays"), "{report}");
+    assert!(report.to_string().contains("Never with up to 2 delays"), "{report}");
 }
 
 #[test]

@@ -173,7 +173,7 @@ fn a_bound_is_part_of_the_scenario() {
     assert_eq!(Scenario::parse(&scenario.to_toml(), "printed").unwrap(), scenario);
     let report = crate::verdicts_only(&scenario).run().unwrap();
     assert_eq!(report.method(Property::Regular), Some(Method::Bounded));
-    assert!(report.to_string().contains("regular: holds with up to 1 delay"), "{report}");
+    assert!(report.to_string().contains("regular holds with up to 1 delay"), "{report}");
     scenario.set_delays(2).unwrap();
     assert_eq!(crate::verdicts_only(&scenario).run().unwrap().outcome(), Outcome::AsExpected);
 }

@@ -34,6 +34,8 @@ fn shows_as(property: Property) -> Option<Property> {
         | Property::Converges
         | Property::CanConverge
         | Property::OnlyMerges
+        | Property::NoPanic
+        | Property::NotTheOutcome
         | Property::Refines
         | Property::NoSiblings
         | Property::NoLostItem

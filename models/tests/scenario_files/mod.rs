@@ -91,6 +91,7 @@ fn everything_written_is_read() {
     let expected = Scenario {
         waits: Vec::new(),
         writes_after_failed_get: false,
+        protocol: Default::default(),
         questions: Default::default(),
         search: Default::default(),
         outcomes: Vec::new(),
@@ -140,6 +141,7 @@ fn what_is_absent_has_its_default() {
     let expected = Scenario {
         waits: Vec::new(),
         writes_after_failed_get: false,
+        protocol: Default::default(),
         questions: Default::default(),
         search: Default::default(),
         outcomes: Vec::new(),

@@ -150,6 +150,7 @@ fn any_scenario() -> impl Strategy<Value = Scenario> {
                     batches: Batches::ALL[usize::from(f % 2)],
                     cart: Merge::ALL[usize::from(f / 2 % 2)],
                     writes_after_failed_get: f % 3 == 2,
+                    protocol: Default::default(),
                     expiry: Expiry { tombstones: f % 3 == 1 && !cluster.reap, hints: f > 2 },
                     f,
                     note,

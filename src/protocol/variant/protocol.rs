@@ -1,8 +1,8 @@
 //! Defines `Protocol`, which hides a variant's types so that `Node` need not be generic over them.
 //! Also has the methods of `Node` that inspect its variant.
 
-use super::Variant;
 use super::running::{Running, Typed};
+use super::{Alarm, Variant};
 use crate::ids::{Key, RequestId};
 use crate::node::Node;
 use crate::renumbering::Renumbering;
@@ -55,9 +55,14 @@ impl Node {
         }
     }
 
-    /// Describes the memory of the node's variant; `None` if there is nothing to show.
+    /// Describes the state of the node's variant; `None` for the shipped protocol.
     pub fn describe_variant(&self, numbers: &dyn Renumbering) -> Option<String> {
-        self.protocol.with_memory().map(|variant| variant.describe(numbers))
+        self.protocol.0.as_ref().map(|variant| variant.describe(numbers))
+    }
+
+    /// Describes a timer of the node's variant with its fields; `None` if it is not set.
+    pub fn describe_timer(&self, alarm: Alarm, numbers: &dyn Renumbering) -> Option<String> {
+        self.protocol.0.as_ref()?.describe_timer(alarm, numbers)
     }
 
     /// Whether the node's variant keeps this request open.

@@ -29,6 +29,7 @@ pub(crate) trait Running: Any + Send + Sync {
     fn feed(&self, hasher: &mut dyn Hasher);
     fn bytes(&self) -> Vec<u8>;
     fn describe(&self, numbers: &dyn Renumbering) -> String;
+    fn describe_timer(&self, alarm: Alarm, numbers: &dyn Renumbering) -> Option<String>;
     fn held(&self) -> &BTreeSet<RequestId>;
     fn postpones(&self, id: RequestId) -> bool;
 }
@@ -112,6 +113,11 @@ impl<V: Variant> Running for Typed<V> {
 
     fn describe(&self, numbers: &dyn Renumbering) -> String {
         format!("{:?}", numbers.apply(&self.state).as_ref().unwrap_or(&self.state))
+    }
+
+    fn describe_timer(&self, alarm: Alarm, numbers: &dyn Renumbering) -> Option<String> {
+        let timer = self.timers.get(&alarm)?;
+        Some(format!("timer {:?}", numbers.apply(timer).as_ref().unwrap_or(timer)))
     }
 
     fn held(&self) -> &BTreeSet<RequestId> {

@@ -58,7 +58,9 @@ impl Stepped {
             }
         };
         let started = start::start(config, &protocol, is_first, incarnation, latest)?;
-        Ok(Stepped(UdpServer::around(config, protocol, socket, started)?))
+        let mut udp = UdpServer::around(config, protocol, socket, started)?;
+        udp.server.accept_replayed_messages();
+        Ok(Stepped(udp))
     }
 
     pub fn address(&mut self) -> Result<SocketAddr> {

@@ -1,7 +1,7 @@
 //! Lays out the help texts. It groups the verbs (subcommands) into sections, groups their options
 //! under headings, and shortens the output of `-h`.
 
-use super::Cli;
+use super::{Cli, program};
 use clap::{Arg, Command, CommandFactory as _};
 use std::fmt::Write as _;
 
@@ -90,6 +90,11 @@ fn template(command: &Command) -> String {
     text += "\nOptions:\n{options}\n\n";
     let related = RELATED.iter().filter(|([verb, _], _)| command.find_subcommand(verb).is_some());
     text.extend(related.map(|(_, difference)| format!("{difference}\n")));
+    if let Some(name) = program::variant() {
+        let refused = program::SHIPPED_ONLY.join(", ");
+        text +=
+            &format!("\nThis program runs the variant {name}. These verbs refuse it: {refused}.\n");
+    }
     text + "\n`dynamo VERB --help` explains a verb and ends with examples."
 }
 

@@ -10,6 +10,7 @@ pub mod export;
 mod help;
 mod operate;
 mod plot;
+mod program;
 #[cfg(feature = "verify")]
 pub mod report;
 mod settings;
@@ -40,6 +41,7 @@ pub(crate) use dynamo_protocol::words::hex;
 use anyhow::Context as _;
 use clap::{FromArgMatches as _, Parser, Subcommand};
 use comfy_table::{ContentArrangement, Table, presets};
+use dynamo_protocol::variant::Protocol;
 use dynamo_protocol::words::visible;
 use etcetera::base_strategy::Xdg;
 use std::ffi::OsString;
@@ -143,12 +145,23 @@ fn parse(mut words: Vec<OsString>) -> Result<Cli, clap::Error> {
     let mut command = help::command();
     spelling::normalise(&command, &mut words);
     let matches = command.try_get_matches_from_mut(words)?;
+    if let Some(verb) =
+        matches.subcommand_name().filter(|verb| program::SHIPPED_ONLY.contains(verb))
+        && let Err(error) = program::refuse_variant(&format!("`{verb}`"))
+    {
+        return Err(clap::Error::raw(
+            clap::error::ErrorKind::InvalidSubcommand,
+            format!("{error}\n"),
+        ));
+    }
     unused::warnings(&command, &matches).into_iter().for_each(tell);
     Cli::from_arg_matches(&matches)
 }
 
-/// Runs the command `dynamo` with the arguments of this process, and returns its exit code.
-pub fn main() -> ExitCode {
+/// Runs the command `dynamo` with the arguments of this process, and returns its exit code. Its
+/// nodes and models run `protocol`.
+pub fn main(protocol: Protocol) -> ExitCode {
+    program::choose(protocol);
     let json = std::env::args_os().take_while(|word| word != "--").any(|word| word == "--json");
     let result = match parse(words(std::env::args_os())) {
         Ok(cli) => cli.verb.run(),

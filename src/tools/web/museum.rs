@@ -76,6 +76,7 @@ pub(crate) fn consequence(property: Property) -> &'static str {
         Property::DurableF => "the loss of one more disk would lose an acknowledged write.",
         Property::NoResurrection => "a value that was deleted or replaced is back.",
         Property::Converges | Property::CanConverge => "the copies can stay different for ever.",
+        Property::NoPanic | Property::NotTheOutcome => property.meaning(),
         Property::OnlyMerges => "a copy loses a version.",
         Property::Refines => "a node takes a step that the proved model does not allow.",
         Property::AvailableWrites => "with a few nodes down, no client can write.",

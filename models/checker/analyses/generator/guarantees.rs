@@ -54,6 +54,7 @@ pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
             !has_zones && is_available(&scenario)
         }
         Property::Linearizable | Property::CanConverge => false,
+        Property::NoPanic | Property::NotTheOutcome => false,
         Property::NoSiblings | Property::NoLostItem | Property::NoReturnedItem => false,
     };
     let held = Vec::from_iter(Property::ALL.iter().copied().filter(holds));

@@ -82,6 +82,8 @@ pub struct Conclusion {
     pub delays: Option<u8>,
     /// The time that the searches of the whole check have taken.
     pub search_time: Duration,
+    /// The number of states that the searches of the whole check have visited.
+    pub search_states: u64,
 }
 
 impl Conclusion {
@@ -388,6 +390,7 @@ impl Report {
             theorem: None,
             delays: scenario.search.delays,
             search_time: self.searches.iter().map(|search| search.elapsed).sum(),
+            search_states: self.unique(),
         };
         if status == Status::Inconclusive {
             conclusion.limit = Some(finding.limit.or(self.limit_in(space)).unwrap_or("a limit"));

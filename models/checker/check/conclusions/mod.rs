@@ -4,6 +4,7 @@
 //! | file | what it describes |
 //! |---|---|
 //! | `conclusion.rs` | the verdict on one property or outcome, with everything that limits it |
+//! | `printer.rs`, `counts.rs` | a whole report, for the command and for the library; the number of verdicts of each kind |
 //! | `header.rs` | the cluster, the clients and the faults that were checked |
 //! | `short_meanings.rs` | each property, in a few words |
 //! | `method.rs` | the searches that gave the verdicts |
@@ -18,9 +19,11 @@ pub(crate) mod caption;
 pub(crate) mod clients;
 pub(crate) mod combined;
 pub(crate) mod conclusion;
+pub(crate) mod counts;
 pub(crate) mod empty;
 pub(crate) mod header;
 pub(crate) mod known;
 pub(crate) mod method;
 pub(crate) mod placements;
+pub(crate) mod printer;
 pub(crate) mod short_meanings;

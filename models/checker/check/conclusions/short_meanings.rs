@@ -56,6 +56,8 @@ pub(crate) fn short_meaning(property: Property, scenario: &Scenario) -> [String;
         P::CanConverge => {
             ["the replicas can always become equal", "the replicas cannot become equal any more"]
         }
+        P::NoPanic => ["the variant never panics", "the variant panics"],
+        P::NotTheOutcome => ["the outcome never happens", "the outcome happens"],
         P::OnlyMerges => [
             "a replica drops no version that is still needed",
             "a replica drops a version that is still needed",

@@ -29,14 +29,13 @@ pub(crate) enum Goal {
 
 impl Goal {
     /// Returns the goal's *flag*: the property that the model notes as violated in a state that
-    /// meets this goal. An outcome is not a property, so a model that seeks an outcome notes
-    /// `linearizable` as violated when the outcome happens (see [`Scenario::seeking`]).
+    /// meets this goal.
     ///
     /// Panics for a user's property and for an example, which the cluster model does not evaluate.
     pub(crate) fn flag(self) -> Property {
         match self {
             Goal::Violation(property) | Goal::Lemma(property) => property,
-            Goal::Outcome(_) => Property::Linearizable,
+            Goal::Outcome(_) => Property::NotTheOutcome,
             Goal::User { .. } | Goal::Example(_) => unreachable!("the model has no flag for it"),
         }
     }

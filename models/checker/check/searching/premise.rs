@@ -8,13 +8,15 @@
 //! - `no-false-failure` says that a refused put has no effect. The client library sends such a put
 //!   again.
 //!
+//! A panic in a user's variant is reported in the same way, as a violation of `no-panic`.
+//!
 //! This file also sums up how far a check has confirmed `refines`, and withdraws the results of the
 //! abstractions if a step violates it.
 
 use crate::check::planning::goal::Goal;
 use crate::check::planning::query::{GoalGroup, Query, Task};
 use crate::check::{Finding, Method, Report};
-use crate::cluster_model::DEVIATED;
+use crate::cluster_model::{ClusterModel, DEVIATED, PANICKED, State};
 use crate::cluster_model::{FALSE_REFUSAL, judging_only_refusals, may_refuse_falsely, uncompared};
 use crate::guarantees::proved::theorems_for;
 use crate::scenario::Property;
@@ -179,9 +181,12 @@ impl Query<'_> {
             (Property::OnlyMerges, drops_data),
             (Property::Refines, deviates),
             (Property::NoFalseFailure, refuses_falsely),
+            (Property::NoPanic, marks.has(PANICKED) || panics_in_setup(&model)),
         ] {
+            // The model skips a step that panics. So every check must report the panic, even a
+            // check of one property.
             let needs_task = is_violated
-                && self.reports_premises
+                && (self.reports_premises || property == Property::NoPanic)
                 && self.tasks_for(Goal::Violation(property)).next().is_none();
             if !needs_task {
                 continue;
@@ -198,6 +203,14 @@ impl Query<'_> {
         }
         first_new_index..self.tasks.len()
     }
+}
+
+fn panics_in_setup(model: &ClusterModel) -> bool {
+    let step = |state: State, action| {
+        model.panic_in(&state, action).is_none().then(|| model.step(&state, action))
+    };
+    let may_panic = model.variant().changes_the_protocol() && !model.setup().is_empty();
+    may_panic && model.setup().iter().try_fold(model.founded(), step).is_none()
 }
 
 impl fmt::Display for Refinement {

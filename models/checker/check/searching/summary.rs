@@ -8,7 +8,7 @@ use crate::check::planning::placed_models::PlacedModels;
 use crate::check::planning::query::{GoalGroup, Query, Task};
 use crate::check::planning::record::{End, Record, Run, Search};
 use crate::check::planning::row_input::Phase;
-use crate::check::report::{EFFORT_BEYOND_PROOF, EFFORT_OF_QUICK_CHECK};
+use crate::check::report::FixedEffort;
 use crate::check::space::SearchSpace;
 use crate::check::{Cleared, Decision, Finding, Gap, Method, Report, Runs, Status};
 use crate::cluster_model::model_like;
@@ -59,12 +59,12 @@ impl Query<'_> {
     }
 
     /// If the check has stopped although it could search further, names the effort that it had.
-    fn spent_effort(&self) -> Option<&'static str> {
+    fn spent_effort(&self) -> Option<FixedEffort> {
         if !self.tasks.iter().any(|task| self.is_paused(task)) {
             return None;
         }
         let is_beyond_proof = self.has_nothing_to_prove((Phase::Last, UNLIMITED));
-        Some(if is_beyond_proof { EFFORT_BEYOND_PROOF } else { EFFORT_OF_QUICK_CHECK })
+        Some(if is_beyond_proof { FixedEffort::BeyondProof } else { FixedEffort::Quick })
     }
 
     pub(crate) fn space(&self, placed: &PlacedModels) -> Arc<SearchSpace> {

@@ -438,6 +438,12 @@ impl Server {
         timers.into_iter().chain(others).chain([large]).flatten().min()
     }
 
+    /// Prepares the server for a trace replay, which delivers the members' messages without the
+    /// stamps of their cluster.
+    pub fn accept_replayed_messages(&mut self) {
+        self.endpoint.demands_stamps = false;
+    }
+
     /// Cancels `timer`, so that a trace replay can fire it manually. Returns whether it was set.
     pub fn stop_timer(&mut self, timer: Timer) -> bool {
         match timer {

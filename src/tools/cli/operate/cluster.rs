@@ -95,6 +95,9 @@ impl ClusterArgs {
             .context("HOME is not set; name a folder with --data, or add --temporary")?;
         let plan = self.plan(None, &clusters)?;
         let mut name = format!("{}-nodes-{}", plan.nodes, plan.port);
+        if let Some(variant) = crate::program::variant() {
+            name += &format!("-{}", variant.replace(|letter: char| !letter.is_alphanumeric(), "-"));
+        }
         let usual = Vec::from_iter(
             Plan::default().cluster.entries().map(|(setting, value)| (setting.key, value)),
         );
@@ -205,6 +208,7 @@ fn welcome(cluster: &mut LocalCluster, plan: &Plan, folder: &Path, temporary: bo
              dynamo node --config {name}.toml\n"
         );
     }
+    let program = crate::program::name();
     let fate = if temporary { ", removed at the end" } else { "" };
     let status =
         Caller::towards(members[0])?.examine(members[0], Digests::Nothing, PING_TIMEOUT)?;
@@ -217,9 +221,9 @@ fn welcome(cluster: &mut LocalCluster, plan: &Plan, folder: &Path, temporary: bo
          data in {folder}{fate}\n\
          {promises}\n\
          in another terminal:\n  \
-           dynamo put cart apples --node {first}\n  \
-           dynamo get cart --node {first}\n  \
-           dynamo status --node {commas}\n\
+           {program} put cart apples --node {first}\n  \
+           {program} get cart --node {first}\n  \
+           {program} status --node {commas}\n\
          to crash a node: `kill -9` its process ({processes})\n\
          to stop the cluster: Ctrl-C, or `kill {process}` if it runs in the background\n",
         count = addresses.len(),
@@ -247,7 +251,8 @@ fn serve(cluster: &mut LocalCluster, inbox: &Receiver<Event>, folder: &Path) -> 
                     let file = folder.join(format!("{name}.toml"));
                     tell(format_args!("{name} has exited ({}); to start it again:", how(status)));
                     tell(format_args!(
-                        "  dynamo node --config {}",
+                        "  {} node --config {}",
+                        crate::program::name(),
                         dynamo_text_files::quoted(&file)
                     ));
                 }

@@ -31,6 +31,9 @@ fn percent(share: f64) -> String {
 /// contains the settings from the configuration `file`. `now` contains the current N, R and W,
 /// which override those settings.
 fn promises(founding: &Settings, now: Replication, nodes: usize, file: &Path) -> String {
+    if let Some(name) = crate::program::variant() {
+        return format!("the nodes run the variant {name}, for which nothing is promised");
+    }
     let flags = match now == Replication::of(founding) {
         true => String::new(),
         false => format!(" --nodes {nodes} --n {} --r {} --w {}", now.n, now.r, now.w),

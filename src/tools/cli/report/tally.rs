@@ -1,79 +1,13 @@
-//! Counts verdicts.
+//! Sums up the verdicts and the searches of many scenarios.
 
 use super::suite::Checked;
-use dynamo_models::check::{Finding, NEVER_COVERED, Outcome, Status};
+use dynamo_models::check::{NEVER_COVERED, VerdictCounts};
 use dynamo_models::cluster_model::numbers::grouped;
 use std::time::Duration;
 
-/// The number of verdicts of each kind.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Tally {
-    /// The number of properties that hold. A property that holds although its scenario expects a
-    /// counterexample is counted in `different` instead.
-    pub holding: usize,
-    /// The number of properties that are refuted, as their scenario expects.
-    pub(crate) on_purpose: usize,
-    /// The number of refuted properties for which the scenario states no expected verdict.
-    pub refuted: usize,
-    /// The number of verdicts that differ from the expected ones.
-    pub different: usize,
-    /// The number of properties without a verdict, because a limit stopped the search.
-    pub inconclusive: usize,
-}
-
-impl Tally {
-    /// Counts the verdicts of some scenarios.
-    pub fn of(reports: &[Checked]) -> Tally {
-        let findings = reports.iter().flat_map(|(_, report)| report.properties());
-        findings.fold(Tally::default(), Tally::with)
-    }
-
-    #[must_use]
-    pub fn with(self, finding: &Finding) -> Tally {
-        self.counting(finding.status, finding.expected())
-    }
-
-    #[must_use]
-    pub fn counting(mut self, verdict: Status, expected: Option<Status>) -> Tally {
-        let count = match verdict.compared_with(expected) {
-            Outcome::Different => &mut self.different,
-            Outcome::Inconclusive => &mut self.inconclusive,
-            Outcome::AsExpected if verdict == Status::Holds => &mut self.holding,
-            Outcome::AsExpected if expected.is_some() => &mut self.on_purpose,
-            Outcome::AsExpected => &mut self.refuted,
-        };
-        *count += 1;
-        self
-    }
-
-    pub fn all(&self) -> usize {
-        let Tally { holding, on_purpose, refuted, different, inconclusive } = self;
-        holding + on_purpose + refuted + different + inconclusive
-    }
-
-    /// A sentence about all conclusive verdicts, such as
-    /// `6 properties hold, 2 are refuted on purpose`.
-    pub fn sentence(&self) -> String {
-        let counts = [
-            (self.holding, ["holds", "hold"]),
-            (self.on_purpose, ["is refuted on purpose", "are refuted on purpose"]),
-            (self.refuted, ["is refuted", "are refuted"]),
-            (self.different, ["is NOT as expected", "are NOT as expected"]),
-        ];
-        let mut parts: Vec<String> = Vec::new();
-        for (count, [one, many]) in counts.into_iter().filter(|(count, _)| *count > 0) {
-            let noun = match (parts.is_empty(), count) {
-                (true, 1) => " property",
-                (true, _) => " properties",
-                (false, _) => "",
-            };
-            parts.push(format!("{count}{noun} {}", if count == 1 { one } else { many }));
-        }
-        match parts.is_empty() {
-            true => "no property is decided".into(),
-            false => parts.join(", "),
-        }
-    }
+/// Counts the verdicts of some scenarios.
+pub fn verdicts_of(reports: &[Checked]) -> VerdictCounts {
+    VerdictCounts::of(reports.iter().map(|(_, report)| report))
 }
 
 /// Summarises the searches in a few sentences: the number of states, the time, the probability of a

@@ -1,7 +1,7 @@
 //! Builds a table that shows, for each scenario, which properties hold and which are refuted.
 
 use super::suite::{Checked, reservations};
-use super::tally::{Tally, effort};
+use super::tally::{effort, verdicts_of};
 use super::{Sheet, fill};
 use dynamo_models::check::{Finding, Outcome, Status};
 use dynamo_models::cluster_model::numbers::counted;
@@ -42,7 +42,7 @@ fn entry(finding: &Finding) -> String {
 /// Builds the report's page about the scenarios in `path`. The caller replaces the placeholder
 /// `{made}` with the footer.
 pub fn page(path: &Path, reports: &[Checked]) -> String {
-    let tally = Tally::of(reports).sentence();
+    let tally = verdicts_of(reports).sentence();
     let promises =
         Property::ALL.iter().map(|property| format!("- **{property}**: {}", property.meaning()));
     let summary = [format!("{tally}."), effort(reports, None)];

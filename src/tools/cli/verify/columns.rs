@@ -1,6 +1,7 @@
 //! Prints tables and paragraphs for people.
 
 use comfy_table::{CellAlignment, ContentArrangement, Table, TableStyle};
+use dynamo_models::check::Paragraph;
 use std::ops::Range;
 
 /// Formats a table as text. The columns whose indices are in `numbers` are right-aligned.
@@ -27,6 +28,14 @@ pub(super) fn print(
 /// with `head`, and the other lines are indented by the width of `head`.
 pub(super) fn paragraph(head: &str, text: &str) -> String {
     wrapped(head, head.chars().count(), text)
+}
+
+/// Wraps each paragraph of a report.
+pub(super) fn wrap_all(paragraphs: impl IntoIterator<Item = Paragraph>) -> Vec<String> {
+    let wrap = |Paragraph { head, text, is_hanging }| {
+        if is_hanging { hanging(&head, &text) } else { paragraph(&head, &text) }
+    };
+    paragraphs.into_iter().map(wrap).collect()
 }
 
 /// Like [`paragraph`], but with a hanging indent: the lines after the first are indented by the

@@ -10,8 +10,9 @@ use dynamo_models::analyses::museum::CATALOGUE;
 use dynamo_models::check::Report;
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::Scenario;
+use dynamo_models::search::panics;
 use dynamo_models::stateright::{ActorCluster, Encodes, Explorer, ExplorerError, listen};
-use dynamo_models::trace::{Trace, replay_on_core};
+use dynamo_models::trace::{Trace, replay_with};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -114,7 +115,7 @@ impl ExploreArgs {
         };
         let (mut scenario, saved) = if crate::unused::is_trace(name) {
             self.question.refuse_members("a saved run")?;
-            let saved = replay_on_core(&trace::read(name)?)?;
+            let saved = replay_with(&trace::read(name)?, &crate::program::protocol())?;
             (saved.model.scenario().clone(), Some(saved))
         } else {
             (scenario_or_bug(name, &self.question)?, None)
@@ -141,7 +142,7 @@ impl ExploreArgs {
 pub(super) fn scenario_or_bug(name: &Path, question: &Question) -> anyhow::Result<Scenario> {
     let Some(bug) = bug(name) else { return question.load(&scenarios::file(name)?) };
     question.refuse_members("a bug of the museum")?;
-    exhibit(bug)
+    exhibit(bug).map(scenarios::with_protocol)
 }
 
 /// Returns the id of the museum bug called `name`. Returns `None` if there is no such bug, or if a
@@ -181,6 +182,9 @@ fn serve<M: Encodes>(explorer: Explorer<M>, listener: TcpListener) -> anyhow::Re
     // Exit the whole program if one of the checker's threads panics.
     std::panic::set_hook(Box::new(move |info| {
         print(info);
+        if panics::is_catching() {
+            return;
+        }
         eprintln!("error: the Explorer has stopped: see the panic above");
         std::process::exit(SOFTWARE_FAILURE.into());
     }));

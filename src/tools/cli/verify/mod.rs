@@ -92,7 +92,10 @@ impl Test {
             Test::Torture(args) => torture::run(args),
             Test::Measure(args) => measure::run(args),
             Test::Audit(args) => audit::run(args),
-            Test::SteppedNode => dynamo_testbed::replay::process::run().map(|()| ExitCode::SUCCESS),
+            Test::SteppedNode => {
+                dynamo_testbed::replay::process::run(crate::program::protocol())?;
+                Ok(ExitCode::SUCCESS)
+            }
         }
     }
 }

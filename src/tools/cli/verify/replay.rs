@@ -1,12 +1,12 @@
 //! `dynamo replay`: replays a trace of the model in the simulator and on real nodes.
 
 use super::{heed_interruptions, is_interrupted, judged, say, scenarios, tell};
-use crate::table;
+use crate::{program, table};
 use anyhow::{Context as _, bail};
 use dynamo_models::cluster_model::{Action, ClusterModel};
 use dynamo_models::scenario::{Batches, Scenario};
 use dynamo_models::trace::json::{FORMAT, READABLE_FORMATS};
-use dynamo_models::trace::{Mismatch, Trace, TraceFile, replay_on_core};
+use dynamo_models::trace::{Mismatch, Trace, TraceFile, replay_with};
 use dynamo_protocol::ids::NodeId;
 use dynamo_testbed::replay::{Venue, replay};
 use dynamo_text_files::quoted;
@@ -79,12 +79,9 @@ struct ReplayFailure {
 
 impl ReplayFailure {
     /// Returns the steps that the file stores, if the replay has failed only because another version
-    /// wrote the file.
+    /// or program wrote the file.
     fn steps_of_other_version(&self) -> Option<&str> {
-        match self.error.downcast_ref() {
-            Some(Mismatch::OtherVersion { stored_steps, .. }) => Some(stored_steps),
-            _ => None,
-        }
+        self.error.downcast_ref().and_then(Mismatch::stored_steps)
     }
 }
 
@@ -100,7 +97,9 @@ fn unsupported(trace: &Trace, venue: Venue, matched: usize) -> Option<String> {
     let refuses_backup = scenario.cluster.reap && nodes.any(|node| !node.is_started());
     let has_late_trees =
         scenario.cluster.policy.unsafe_choices().any(|choice| choice == ("tree-update", "later"));
+    let panics = trace.model.panic_in(trace.before(matched), &step.action).is_some();
     let reason = match (&step.action, venue) {
+        _ if panics => "a real node exits when its variant panics",
         (Action::ExpireTombstones(_) | Action::ExpireHint { .. }, _) => {
             "nothing expires on real nodes"
         }
@@ -175,7 +174,10 @@ impl ReplayArgs {
                     let choose = |count| dice.random_range(0..count);
                     TraceFile::of(&Trace::random(&model, steps, choose))
                 };
-                let again = format!("dynamo replay {name} --runs 1 --steps {steps} --seed {seed}");
+                let again = format!(
+                    "{} replay {name} --runs 1 --steps {steps} --seed {seed}",
+                    program::name()
+                );
                 (Some(again), Box::new(random))
             }));
         }
@@ -226,7 +228,7 @@ impl Replayed {
                 ReplayFailure { error, unsupported: unsupported(trace, venue, matched) }
             })
         };
-        let results = match replay_on_core(&file) {
+        let results = match replay_with(&file, &program::protocol()) {
             Ok(trace) => venues.iter().map(|&venue| (venue, at(&trace, venue))).collect(),
             Err(error) => {
                 vec![(Venue::Model, Err(ReplayFailure { error: error.into(), unsupported: None }))]

@@ -78,13 +78,32 @@ pub(super) fn text(file: &Path) -> anyhow::Result<String> {
 
 pub(super) fn load(file: &Path) -> anyhow::Result<Scenario> {
     if let Some(text) = built_in(file) {
-        return Ok(Scenario::parse(text, &file.display().to_string())?);
+        return Ok(with_protocol(Scenario::parse(text, &file.display().to_string())?));
     }
     let (scenario, warnings) = Scenario::load_with_warnings(file)?;
     for warning in warnings {
         crate::tell(format_args!("warning: {warning}"));
     }
-    Ok(scenario)
+    Ok(with_protocol(scenario))
+}
+
+/// Makes the nodes of `scenario` run this program's protocol.
+pub(super) fn with_protocol(scenario: Scenario) -> Scenario {
+    Scenario { protocol: crate::program::protocol(), ..scenario }
+}
+
+/// Returns the scenario that a variant's program checks if the user names none. The suite would take
+/// hours, because no reduction applies to a variant. Returns `None` in the shipped program.
+pub(super) fn first_of_variant() -> Option<Scenario> {
+    const TEXT: &str = r#"
+        format = 1
+        title = "Two puts, and a get at an owner that may have only the first"
+        cluster = { nodes = 3, n = 3, r = 2, w = 2, quorum = "strict", anti-entropy = "off" }
+        client = [{ steps = ["put k@0", "put k@0", "get k@2"] }]
+        expect = { no-lost-write = "holds", regular = "holds", converges = "holds" }
+    "#;
+    crate::program::variant()?;
+    Some(with_protocol(Scenario::parse(TEXT, "the first scenario").expect("the text is valid")))
 }
 
 fn in_folder(path: &Path) -> PathBuf {

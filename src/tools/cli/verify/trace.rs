@@ -16,7 +16,7 @@ use dynamo_models::cluster_model::ModelError;
 use dynamo_models::scenario::remarks;
 use dynamo_models::scenario::{ClientOutcome, Fault, Mechanism, Property, Scenario};
 use dynamo_models::search::Progress;
-use dynamo_models::trace::{self, Found, Mismatch, TraceFile, replay_on_core};
+use dynamo_models::trace::{self, Found, Mismatch, TraceFile, replay_with};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -258,7 +258,7 @@ impl TraceArgs {
             "settings, budgets, --outcome, --with and --without need a scenario, not a trace file"
         );
         ensure!(self.bound.delays.is_none(), "--delays needs a scenario, not a trace file");
-        let run = replay_on_core(&read(file)?)?;
+        let run = replay_with(&read(file)?, &crate::program::protocol())?;
         let Some(step) = self.from else { return Ok(Found::Trace(Box::new(run))) };
         let has_property = self.property.is_some() || !run.model.scenario().expect.is_empty();
         ensure!(has_property, "--from searches for violations, not for outcomes: add --property");
@@ -300,12 +300,13 @@ impl TraceArgs {
     }
 }
 
-/// Handles the `result` of a subcommand that has opened a trace file. If another version wrote the
-/// trace and this version cannot replay it, prints the steps stored in the file and returns exit
+/// Handles the `result` of a subcommand that has opened a trace file. If another version or program
+/// wrote the trace and this one cannot replay it, prints the steps stored in the file and returns exit
 /// code 2. Returns any other result unchanged.
 pub(super) fn or_stored_steps(result: anyhow::Result<ExitCode>) -> anyhow::Result<ExitCode> {
     let mismatch = result.as_ref().err().and_then(|error| error.downcast_ref::<Mismatch>());
-    let Some(mismatch @ Mismatch::OtherVersion { stored_steps, .. }) = mismatch else {
+    let Some((mismatch, stored_steps)) = mismatch.zip(mismatch.and_then(Mismatch::stored_steps))
+    else {
         return result;
     };
     say(stored_steps)?;

@@ -32,6 +32,8 @@ pub const fn demand_on(property: Property) -> Demand {
         Property::Refines
         | Property::BoundedSiblings
         | Property::Linearizable
+        | Property::NoPanic
+        | Property::NotTheOutcome
         | Property::DurableF
         | Property::NoSiblings
         | Property::NoLostItem

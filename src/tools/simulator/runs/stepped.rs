@@ -62,7 +62,8 @@ impl Stepped {
             let effects = core.handle(input);
             let about = about(&self.config, node, self.nodes.len() as u32);
             let (random, now) = (stream(0, node.0), Now::default());
-            let server = Server::new(about, (core, effects), random, now);
+            let mut server = Server::new(about, (core, effects), random, now);
+            server.accept_replayed_messages();
             self.nodes[index] = Ok(Box::new(server));
             return self.exchange(node);
         }

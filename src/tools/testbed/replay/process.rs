@@ -6,6 +6,7 @@ use anyhow::{Context as _, Result};
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::Scenario;
 use dynamo_protocol::door::Start;
+use dynamo_protocol::variant::Protocol;
 use dynamo_udp::disk::Sabotage;
 use dynamo_udp::faults::FaultConfig;
 use dynamo_udp::local::Plan;
@@ -35,11 +36,11 @@ pub(crate) struct Opening {
 /// says why the node cannot continue.
 pub(crate) type StepResult = Result<(SocketAddr, [u8; 32]), String>;
 
-/// Runs the process until its standard input ends.
-pub fn run() -> Result<()> {
+/// Runs the process until its standard input ends. Its node runs `protocol`.
+pub fn run(protocol: Protocol) -> Result<()> {
     let mut lines = std::io::stdin().lines();
     let Some(first) = lines.next() else { return Ok(()) };
-    let mut node = open(&serde_json::from_str(&first?).context("the first line")?);
+    let mut node = open(&serde_json::from_str(&first?).context("the first line")?, protocol);
     loop {
         let told: StepResult = match &node {
             Ok((node, address)) => Ok((*address, node.digest())),
@@ -57,8 +58,8 @@ pub fn run() -> Result<()> {
     }
 }
 
-fn open(opening: &Opening) -> Result<(Stepped, SocketAddr)> {
-    let scenario = Scenario::parse(&opening.scenario, "the scenario")?;
+fn open(opening: &Opening, protocol: Protocol) -> Result<(Stepped, SocketAddr)> {
+    let scenario = Scenario { protocol, ..Scenario::parse(&opening.scenario, "the scenario")? };
     let protocol = ClusterModel::new(&scenario)?.config().clone();
     let (nodes, cluster) = (opening.members.len() as u16, scenario.cluster.settings);
     let plan = Plan { nodes, cluster, ..Plan::default() };

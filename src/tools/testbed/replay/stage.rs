@@ -109,6 +109,9 @@ fn take(
     sent: &mut Vec<Output>,
 ) -> Result<()> {
     let (before, step) = (trace.before(index), &trace.steps[index]);
+    if let Some(panic) = trace.model.panic_in(before, &step.action) {
+        bail!("only the model can replay this step: the variant panics {panic}");
+    }
     match &step.action {
         Action::Crash(node) | Action::LoseDisk(node) | Action::Wipe(node) => {
             return cluster.crash(*node, before, &step.after);

@@ -22,6 +22,7 @@ use std::sync::{Arc, OnceLock};
 /// it has fetched its data from the other replicas.
 #[derive(clap::Args)]
 #[command(
+    alias = "serve",
     after_help = r#"The configuration file is the same on every node, except for `node` and `data`:
   node = "n0"
   data = "data/n0"
@@ -63,8 +64,11 @@ Examples:
 )]
 pub(crate) struct NodeArgs {
     /// The node's configuration file
-    #[arg(long, value_name = "FILE")]
-    config: PathBuf,
+    #[arg(long, value_name = "FILE", required_unless_present = "file")]
+    config: Option<PathBuf>,
+    /// The same as --config
+    #[arg(value_name = "FILE", conflicts_with = "config")]
+    file: Option<PathBuf>,
     /// Start a new node for the first time, so that its empty data folder is not treated as a lost
     /// disk
     #[arg(long)]
@@ -91,7 +95,9 @@ pub(crate) struct NodeArgs {
 pub(crate) fn run(args: NodeArgs) -> Result<ExitCode> {
     log(args.json);
     allow_many_files();
-    let mut file = ConfigFile::read(&args.config, args.insecure)?;
+    let path = args.config.or(args.file).expect("clap demands one of them");
+    let mut file = ConfigFile::read(&path, args.insecure)?;
+    file.config.protocol = crate::program::protocol();
     // Read the secrets file now, so that an invalid file gives the exit code for bad input. That
     // code tells a supervisor not to restart the node.
     file.config.read_secrets()?;
@@ -137,7 +143,7 @@ pub(crate) fn run(args: NodeArgs) -> Result<ExitCode> {
         let nodes = config.nodes.len() + usize::from(config.joiner.is_some());
         let (nodes, now) =
             (nodes.max(server.ring().members()), server.ring().replication(&config.cluster));
-        tell(super::promises(&config.cluster, now, nodes, &args.config));
+        tell(super::promises(&config.cluster, now, nodes, &path));
     }
     probe.get_or_init(|| server.probe());
     stopper.get_or_init(|| server.stopper());

@@ -4,10 +4,10 @@
 //! commands finish.
 
 use super::{CheckArgs, commands};
-use crate::report::tally::Tally;
 use crate::verify::columns::paragraph;
 use crate::verify::is_interrupted;
 use clap::Args;
+use dynamo_models::check::VerdictCounts;
 use dynamo_models::check::{Cleared, Gap, Outcome, Report, Runs, Status};
 use dynamo_models::cluster_model::numbers::counted;
 use dynamo_models::cluster_model::placements::has_changes;
@@ -97,31 +97,14 @@ impl WithArg {
         Ok(())
     }
 
-    /// Returns a sentence that says how many properties are refuted with the additions of `--with`.
-    pub(super) fn effect(&self, report: &Report, tally: Tally) -> String {
+    /// Describes the additions of `--with`, as in `an added crash`. Returns `None` if it adds nothing.
+    pub(super) fn additions(&self) -> Option<String> {
         let words = |extra: &Extra| match extra {
             Extra::Fault(fault) => format!("an added {}", fault.words().one),
             Extra::Down => "one more node down".into(),
             other => other.name(),
         };
-        let added = listed(self.with.iter().map(words), " and ");
-
-        let broken = report.properties().iter().filter(|it| it.status == Status::Refuted).count();
-        // Blame the addition only if the file expects every refuted property to hold. Any other
-        // property may be refuted without the addition too, so then just count the verdicts.
-        if tally.refuted + tally.on_purpose > 0 || broken != tally.different {
-            return format!("With {added}, {}.", tally.sentence());
-        }
-        let kept = tally.holding;
-        let ending = |count| if count == 1 { "s" } else { "" };
-        if tally.inconclusive > 0 {
-            return format!("With {added}, {broken} of the properties break{}.", ending(broken));
-        }
-        format!(
-            "With {added}, {broken} of the properties break{}, and {kept} survive{}.",
-            ending(broken),
-            ending(kept)
-        )
+        self.adds().then(|| listed(self.with.iter().map(words), " and "))
     }
 
     /// Returns the flags `--with` and `--without` as text for a suggested command. Each flag is
@@ -253,8 +236,7 @@ pub(super) fn text(args: &CheckArgs, report: &Report, has_run: bool) -> Option<S
     lines.extend(print);
     // Do not suggest `--why` if the file expects a property to be refuted. Such a scenario
     // demonstrates a known cause, so the user needs no remedy.
-    let is_on_purpose =
-        report.properties().iter().fold(Tally::default(), Tally::with).on_purpose > 0;
+    let is_on_purpose = VerdictCounts::of([report]).on_purpose > 0;
     if !args.outcomes && args.shard.is_none() && !is_on_purpose {
         lines.push(commands::by_default_and("--why"));
     }

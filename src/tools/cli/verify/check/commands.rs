@@ -1,6 +1,7 @@
 //! Builds the `dynamo` commands that the output suggests, quoted for pasting into a shell.
 
 use super::{CheckArgs, saved_runs};
+use crate::program;
 use crate::report::suite::Named;
 use dynamo_models::check::Conclusion;
 use dynamo_models::scenario::is_calm;
@@ -87,7 +88,7 @@ fn changes(args: &CheckArgs) -> String {
 /// Returns a command line that prints the run behind the verdict `one`, such as its counterexample.
 pub(super) fn run(args: &CheckArgs, named: &Named, one: &Conclusion) -> String {
     match saved_runs::save_if_slow(named, one) {
-        Some(file) => format!("dynamo trace {}", quoted(&file)),
+        Some(file) => format!("{} trace {}", program::name(), quoted(&file)),
         None => of_goal(args, named, one.property(), &one.name),
     }
 }
@@ -108,18 +109,19 @@ pub(super) fn to_see(
     (property, name): (Option<Property>, &str),
     saved: Option<String>,
 ) -> Vec<String> {
+    let program = program::name();
     if let Some(file) = saved {
         let file = quoted(&file);
         return vec![
-            format!("See a run: dynamo trace {file}"),
-            format!("Explore:   dynamo explore {file}"),
+            format!("See a run: {program} trace {file}"),
+            format!("Explore:   {program} explore {file}"),
         ];
     }
     let mut lines = vec![format!("See a run: {}", of_goal(args, named, property, name))];
     if let Some(scenario) = named.argument() {
         let (scenario, changes) = (quoted(&scenario), changes(args));
         let property = property.map_or(String::new(), |property| format!(" --property {property}"));
-        lines.push(format!("Explore:   dynamo explore {scenario}{property}{changes}"));
+        lines.push(format!("Explore:   {program} explore {scenario}{property}{changes}"));
     }
     lines
 }
@@ -129,7 +131,13 @@ fn of_goal(args: &CheckArgs, named: &Named, property: Option<Property>, name: &s
         return steps(args, named, property);
     }
     let scenario = named.argument().unwrap_or_default();
-    format!("dynamo trace {} --outcome {}{}", quoted(&scenario), quoted(name), changes(args))
+    format!(
+        "{} trace {} --outcome {}{}",
+        program::name(),
+        quoted(&scenario),
+        quoted(name),
+        changes(args)
+    )
 }
 
 fn this_without(flags: &[&str]) -> String {
@@ -144,7 +152,7 @@ fn steps(args: &CheckArgs, named: &Named, property: Property) -> String {
     match named.argument() {
         Some(scenario) => {
             let scenario = quoted(&scenario);
-            format!("dynamo trace {scenario} --property {property}{delays}")
+            format!("{} trace {scenario} --property {property}{delays}", program::name())
         }
         None => {
             let words = without(arguments(), "--property").filter(|it| it != "--json");
@@ -158,7 +166,7 @@ fn steps(args: &CheckArgs, named: &Named, property: Property) -> String {
 fn command(words: impl Iterator<Item = String>) -> String {
     words
         .filter(|it| it != "--why")
-        .fold("dynamo".into(), |command, word| format!("{command} {}", quoted(&word)))
+        .fold(program::name(), |command, word| format!("{command} {}", quoted(&word)))
 }
 
 /// The words of this process's command line, without the program's name.

@@ -1,7 +1,6 @@
 //! The flag `--delays`, and the results of the searches with a bound on delays.
 
 use clap::Args;
-use dynamo_models::check::Conclusion;
 use dynamo_models::check::{Cleared, Finding, Runs};
 use dynamo_models::scenario::Scenario;
 use serde_json::{Value, json};
@@ -18,15 +17,6 @@ impl DelaysArg {
     pub(in crate::verify) fn apply(self, scenario: &mut Scenario) -> anyhow::Result<()> {
         Ok(self.delays.map_or(Ok(()), |delays| scenario.set_delays(delays))?)
     }
-}
-
-/// Returns a line that defines a delay, if an inconclusive verdict mentions how many delays were
-/// searched. If the scenario sets its own bound on delays, `limits.rs` prints the definition
-/// instead.
-pub(super) fn legend(all: &[Conclusion]) -> Option<String> {
-    let text =
-        "A bound counts delays. A delay is a late message, or a background round out of turn.";
-    all.iter().any(|it| it.searched.is_some() && it.delays.is_none()).then(|| text.into())
 }
 
 /// Adds the fields `delays` and `placements` to a property's JSON object. They say up to how many

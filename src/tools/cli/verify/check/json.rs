@@ -2,9 +2,9 @@
 
 use super::engine::{EngineArgs, name as name_of};
 use crate::report::coverage;
-use crate::report::tally::Tally;
 use crate::verify::columns::paragraph;
 use dynamo_models::check::Conclusion;
+use dynamo_models::check::VerdictCounts;
 use dynamo_models::check::{Finding, Gap, Method, NEVER_COVERED, Outcome, Report, Status};
 use dynamo_models::cluster_model::Action;
 use dynamo_models::cluster_model::numbers::grouped;
@@ -81,6 +81,7 @@ pub(super) fn of(name: &str, report: &Report, search: EngineArgs) -> Value {
         "engine": name_of(search.engine()),
         "encoding": name_of(search.encoding),
         "title": scenario.title,
+        "variant": scenario.protocol.name(),
         "content-hash": scenario.content_hash(),
         "unique": report.unique(),
         "generated": report.generated(),
@@ -118,7 +119,7 @@ pub(super) fn smaller(report: &Report) -> Value {
 /// Summarises the `--json` results of many scenarios as text: first the overall result, then each
 /// scenario whose verdicts are not as expected.
 pub(in crate::verify) fn merged(objects: &[Value], is_whole: bool) -> String {
-    let (mut tally, mut surprises) = (Tally::default(), String::new());
+    let (mut tally, mut surprises) = (VerdictCounts::default(), String::new());
     for object in objects {
         let list = |key: &str| object[key].as_array().cloned().unwrap_or_default();
         let mut odd = Vec::new();

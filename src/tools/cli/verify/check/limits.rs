@@ -3,11 +3,8 @@
 
 use super::CheckArgs;
 use crate::report::suite::names;
-use crate::verify::columns::{hanging, paragraph};
-use dynamo_models::check::Report;
-use dynamo_models::check::{Label, settings_line};
-use dynamo_models::cluster_model::waits_for_a_change;
-use dynamo_models::scenario::has_lasting_faults;
+use crate::verify::columns::{paragraph, wrap_all};
+use dynamo_models::check::{Label, Report};
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::Progress;
 
@@ -16,79 +13,27 @@ pub(super) fn text(args: &CheckArgs, report: &Report) -> String {
 }
 
 fn brief(args: &CheckArgs, report: &Report) -> String {
-    let scenario = report.model.scenario();
-    let mut text = format!("Checked only: {}; {}.", settings_line(scenario), report.brief_bounds());
+    let mut more = String::new();
     if args.paths.is_empty() {
         let clients = report.header_rows().into_iter().filter(|(label, _)| *label == Label::Client);
-        text.extend(clients.map(|(_, steps)| format!(" {steps}.")));
-        if args.question.property.is_empty() {
-            text += " For two writers, add --property no-lost-write.";
+        more.extend(clients.map(|(_, steps)| format!(" {steps}.")));
+        if args.question.property.is_empty() && args.question.names_a_cluster() {
+            more += " For two writers, add --property no-lost-write.";
         }
     }
-    if scenario.levels().next().is_some() && report.outcomes().is_empty() {
-        text += " Requests set their own R or W.";
-    }
-    if scenario.search.delays.is_some() {
-        text += " A delay is a late message or timer.";
-    }
-    if let Some(sentence) = report.bounded_parts() {
-        text += &format!(" {sentence}");
-    }
-    let mut lines = vec![hanging("", &text)];
-    lines.extend(rows(report, |label| match label {
-        Label::Clocks | Label::Stamps => true,
-        Label::Note | Label::More => args.question.has_config(),
-        _ => false,
-    }));
-    lines.extend(waiting(scenario));
-    lines.join("\n")
-}
-
-/// Formats the rows of the report's header, which describes the scenario. Returns only the rows
-/// whose label `is_shown` accepts.
-fn rows(report: &Report, is_shown: impl Fn(Label) -> bool) -> Vec<String> {
-    let shown = report.header_rows().into_iter().filter(|(label, _)| is_shown(*label));
-    shown.map(|(label, text)| paragraph(&format!("  {:10}", label.name()), &text)).collect()
+    wrap_all(args.printer(report).checked_only(&more, args.question.has_config())).join("\n")
 }
 
 fn whole(args: &CheckArgs, report: &Report) -> String {
-    let mut lines = vec!["The scenario:".to_string()];
-    lines.extend(rows(report, |_| true));
+    let (printer, mut lines) = (args.printer(report), vec!["The scenario:".to_string()]);
+    lines.extend(wrap_all(printer.rows(|_| true)));
     lines.extend(tolerance(report));
-    lines.extend(waiting(report.model.scenario()));
-    let gaps = report.not_covered();
-    if !gaps.is_empty() {
-        let text = format!("real nodes do more under these faults: {}", gaps.join("; "));
-        lines.push(paragraph("  gaps      ", &text));
-    }
+    lines.extend(wrap_all(printer.waiting().into_iter().chain(printer.gaps())));
     if args.coverage {
         lines.push(paragraph("  reached   ", &names(report.reached())));
         lines.extend(agreement(report));
     }
     lines.join("\n")
-}
-
-pub(super) fn never_happens(report: &Report) -> Option<String> {
-    let lines = Vec::from_iter(report.never_happens().iter().map(|it| paragraph("  ", it)));
-    let holds =
-        report.findings().any(|finding| finding.line().is_none() && finding.status.has_no_run());
-    let what = match (report.has_sought_all_witnesses(), holds) {
-        (true, true) => "NEVER HAPPENS, so what holds is empty",
-        (true, false) => "NEVER HAPPENS",
-        (false, true) => "MAY NEVER HAPPEN, so what holds may be empty",
-        (false, false) => "MAY NEVER HAPPEN",
-    };
-    (!lines.is_empty()).then(|| format!("A part of the scenario {what}:\n{}", lines.join("\n")))
-}
-
-fn waiting(scenario: &Scenario) -> Option<String> {
-    let mut text = "If a change never ends, a step that waits for it has no answer".to_string();
-    if has_lasting_faults(&scenario.faults)
-        && scenario.expect.iter().any(|it| it.0.is_about_convergence())
-    {
-        text += "; if a fault lasts meanwhile, convergence is not checked in that run";
-    }
-    waits_for_a_change(scenario).then(|| paragraph("", &(text + ".")))
 }
 
 /// Returns a line that shows and explains `f`, the number of failures that the cluster must

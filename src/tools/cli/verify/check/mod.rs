@@ -43,7 +43,7 @@ use crate::report::coverage;
 use crate::report::suite::{Checked, FOLDER, Named};
 use anyhow::Context as _;
 use clap::Args;
-use dynamo_models::check::{Check, Outcome, Report};
+use dynamo_models::check::{Check, Outcome, Report, ReportPrinter};
 use dynamo_models::scenario::{Scenario, Switch, Tier};
 use dynamo_models::search::{Limits, ProcessMemory};
 use dynamo_simulator::Shard;
@@ -175,11 +175,12 @@ pub(crate) fn run(mut args: CheckArgs) -> anyhow::Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     heed_interruptions()?;
-    match args.paths == [Path::new(generated::NAME)] && !args.paths[0].exists() {
-        true => why::check_usage(&args, 0).and_then(|()| generated::alone(&args)),
-        false if args.outcomes => outcomes::list(&args),
-        false => judge(&args),
+    if args.paths == [Path::new(generated::NAME)] && !args.paths[0].exists() {
+        crate::program::refuse_variant("`check generated`")?;
+        why::check_usage(&args, 0)?;
+        return generated::alone(&args);
     }
+    if args.outcomes { outcomes::list(&args) } else { judge(&args) }
 }
 
 /// A callback that receives each scenario's report as soon as its check ends.
@@ -291,6 +292,11 @@ impl CheckArgs {
     pub(super) fn encoded(mut self, encoding: Encoding) -> CheckArgs {
         self.search.encoding = encoding;
         self
+    }
+
+    fn printer<'a>(&'a self, report: &'a Report) -> ReportPrinter<'a> {
+        let (added, named) = (self.question.with.additions(), &self.question.property);
+        ReportPrinter { report, added, named }
     }
 
     fn with_effort<'a>(&self, check: Check<'a>) -> Check<'a> {

@@ -4,7 +4,7 @@
 use super::progress::Meters;
 use super::{CheckArgs, Interim, advice, json, limits, status};
 use crate::report::suite::Named;
-use crate::verify::columns::paragraph;
+use crate::verify::columns::{paragraph, wrap_all};
 use crate::verify::{judged, say};
 use dynamo_models::check::Conclusion;
 use dynamo_models::check::{Check, Finding, Method, Outcome, Report, with_delays};
@@ -70,7 +70,8 @@ pub(super) fn list(args: &CheckArgs) -> anyhow::Result<ExitCode> {
             .then(|| format!("A file can have {MAX_OUTCOMES} of these lines.")),
     );
     parts.extend(conclusion.searched.iter().map(|it| paragraph("", &format!("So far: {it}."))));
-    parts.extend(limits::never_happens(report));
+    let idle = wrap_all(args.printer(report).never_happens());
+    parts.extend((!idle.is_empty()).then(|| idle.join("\n")));
     parts.extend(remarks(scenario));
     let mut endings = list.outcomes.iter().flat_map(|it| it.endings.values());
     if scenario.faults[Fault::Crash] > 0 && endings.any(|it| *it == Ending::Failed) {

@@ -120,7 +120,8 @@ impl Question {
     pub(in crate::verify) fn load(&self, file: &Path) -> anyhow::Result<Scenario> {
         let Some(deployment) = self.deployment()? else { return scenarios::load(file) };
         let (text, name) = (scenarios::text(file)?, file.display().to_string());
-        Scenario::parse_on(&text, &name, Some(&deployment)).map_err(|error| {
+        let scenario = Scenario::parse_on(&text, &name, Some(&deployment));
+        scenario.map(scenarios::with_protocol).map_err(|error| {
             // An error with a column is one of TOML syntax, which the cluster cannot cause.
             if error.column.is_some() {
                 return error.into();
@@ -148,7 +149,13 @@ impl Question {
         self.flags.config.is_some()
     }
 
-    /// The scenario that the flags describe; `None` if no setting was given.
+    /// Whether the flags describe a cluster.
+    pub(super) fn names_a_cluster(&self) -> bool {
+        self.has_config() || self.flags.settings.keys().any(|key| key == "n")
+    }
+
+    /// The scenario that the flags describe. Without settings, a variant's program has a small
+    /// scenario to begin with, and the shipped program has none.
     pub(crate) fn scenario(&self) -> anyhow::Result<Option<Scenario>> {
         let Some((nodes, settings)) = self.cluster()? else {
             let is_about_one =
@@ -157,7 +164,9 @@ impl Question {
                 !is_about_one && self.flags.settings.keys().next().is_none(),
                 "no cluster was given: add --n, as in --n 3, or --config with a node's file"
             );
-            return Ok(None);
+            let Some(mut scenario) = scenarios::first_of_variant() else { return Ok(None) };
+            self.narrow(&mut scenario)?;
+            return Ok(Some(scenario));
         };
         let FaultFlags { budgets: faults, zones_down, .. } =
             self.faults.clone().unwrap_or_default();
@@ -174,7 +183,7 @@ impl Question {
             note: self.note(),
             sample_size: self.has_config().then(|| self.flags.nodes.unwrap_or(MAX_NODES)),
         };
-        let mut scenario = request.build()?;
+        let mut scenario = scenarios::with_protocol(request.build()?);
         self.narrow(&mut scenario)?;
         Ok(Some(scenario))
     }

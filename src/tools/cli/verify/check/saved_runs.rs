@@ -12,6 +12,8 @@ use std::time::Duration;
 
 /// A check that was faster saves no run, because its suggested command can search again.
 const MOMENT: Duration = Duration::from_millis(500);
+/// A check with more states saves its runs even on a machine that searches them in a moment.
+const MANY_STATES: u64 = 20_000;
 /// The most bytes in the folder. The oldest runs are removed to keep to this limit.
 const MAX_BYTES: u64 = 32 << 20;
 /// The most characters of a scenario's name in the name of a file.
@@ -19,8 +21,10 @@ const MAX_NAME_CHARACTERS: usize = 40;
 
 /// Saves the run of `one` if the check has taken more than a moment, as [`save`] does.
 pub(super) fn save_if_slow(named: &Named, one: &Conclusion) -> Option<String> {
-    let run = one.run.as_ref().filter(|_| one.search_time > MOMENT)?;
-    save(named, &TraceFile::of(run).to_json())
+    if one.search_time <= MOMENT && one.search_states <= MANY_STATES {
+        return None;
+    }
+    save(named, &TraceFile::of(one.run.as_ref()?).to_json())
 }
 
 /// Saves `trace`, the text of a trace file on the scenario `named`. Returns the path of the file, or

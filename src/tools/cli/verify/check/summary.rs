@@ -3,18 +3,19 @@
 //! scenarios), and suggests the next commands. Unexpected verdicts were printed earlier, by
 //! `surprises.rs`.
 
-use super::answer::{self, verdicts, way_to_see};
+use super::answer::way_to_see;
 use super::details::unjudged;
 use super::generated::Tried;
 use super::reservations::{self, Unlisted};
 use super::{CheckArgs, commands, outcomes};
+use crate::program;
 use crate::report::suite::Checked;
-use crate::report::tally::{Tally, effort};
+use crate::report::tally::{effort, verdicts_of};
 use crate::report::topics::{TOPICS, Topic};
-use crate::verify::columns::{self, paragraph};
+use crate::verify::columns::{self, paragraph, wrap_all};
 use comfy_table::presets;
 use dynamo_models::check::Conclusion;
-use dynamo_models::check::{Outcome, Status, with_delays};
+use dynamo_models::check::{Outcome, Status, VerdictCounts, with_delays};
 use dynamo_models::cluster_model::numbers::grouped;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -41,7 +42,7 @@ pub(super) fn text(
     if reports.is_empty() {
         return "Interrupted before the first scenario.\n".into();
     }
-    let tally = Tally::of(reports);
+    let tally = verdicts_of(reports);
     let mut parts = vec![headline(&tally, reports, asked)];
     let mut unlisted = Vec::new();
     for checked in reports {
@@ -81,7 +82,7 @@ pub(super) fn text(
     parts.join("\n\n") + "\n"
 }
 
-fn main_caveats(reports: &[Checked], tally: &Tally, elapsed: Duration) -> String {
+fn main_caveats(reports: &[Checked], tally: &VerdictCounts, elapsed: Duration) -> String {
     let (states, seconds) = (reports.iter().map(|it| it.1.unique()).sum(), elapsed.as_secs_f64());
     let lines = [
         Some(format!("{} scenarios, {} states, {seconds:.1} s.", reports.len(), grouped(states))),
@@ -92,7 +93,11 @@ fn main_caveats(reports: &[Checked], tally: &Tally, elapsed: Duration) -> String
     Vec::from_iter(lines.into_iter().flatten()).join("\n")
 }
 
-fn caveats(reports: &[Checked], tally: &Tally, elapsed: Duration) -> impl Iterator<Item = String> {
+fn caveats(
+    reports: &[Checked],
+    tally: &VerdictCounts,
+    elapsed: Duration,
+) -> impl Iterator<Item = String> {
     let all = [
         (tally.on_purpose > 0).then(|| paragraph("", GOOD_NEWS)),
         Some(paragraph("", &effort(reports, Some(elapsed)))),
@@ -105,7 +110,7 @@ fn caveats(reports: &[Checked], tally: &Tally, elapsed: Duration) -> impl Iterat
     all.into_iter().flatten()
 }
 
-fn headline(tally: &Tally, reports: &[Checked], asked: usize) -> String {
+fn headline(tally: &VerdictCounts, reports: &[Checked], asked: usize) -> String {
     let count = |outcome| reports.iter().filter(|(_, report)| report.outcome() == outcome).count();
     let all = reports.len();
     let result = match (count(Outcome::Different), count(Outcome::Inconclusive)) {
@@ -148,12 +153,12 @@ fn is_listed(args: &CheckArgs, checked: &Checked, one: &Conclusion) -> bool {
 fn answers(args: &CheckArgs, (named, report): &Checked, listed: &[Conclusion]) -> Option<String> {
     let mut lines = Vec::new();
     for one in listed {
-        lines.extend(verdicts(args, &named.scenario, std::slice::from_ref(one)));
+        lines.extend(wrap_all(args.printer(report).verdicts(std::slice::from_ref(one))));
         let way = way_to_see(args, named, one).unwrap_or_default();
         lines.extend(way.lines().map(|line| format!("    {line}")));
     }
     if !listed.is_empty() {
-        lines.extend(answer::reservations(report, listed));
+        lines.extend(wrap_all(args.printer(report).reservations(listed)));
     }
     let title = &report.model.scenario().title;
     let file = named.file.as_ref().map_or(String::new(), |file| format!("\n  {}", file.display()));
@@ -183,7 +188,7 @@ fn topics(reports: &[Checked]) -> String {
     let rows = folders.into_iter().filter_map(|folder| {
         let is_there = |(named, _): &&Checked| named.folder().unwrap_or_default() == folder;
         let findings = reports.iter().filter(is_there).flat_map(|(_, report)| report.properties());
-        let tally = findings.fold(Tally::default(), Tally::with);
+        let tally = findings.fold(VerdictCounts::default(), VerdictCounts::with);
         let topic = topic(folder);
         let title = topic.map_or(folder, |topic| topic.title);
         // Each topic (folder of scenarios) has a one-sentence lesson, and a counterexample that
@@ -216,7 +221,11 @@ fn next(args: &CheckArgs, reports: &[Checked]) -> String {
     let preferred = folders().find(|folder| *folder == "hints").or_else(|| folders().next());
     let example = preferred.and_then(topic).map(|topic| {
         let (scenario, property) = topic.example;
-        format!("dynamo trace {} --property {property}", dynamo_text_files::quoted(scenario))
+        format!(
+            "{} trace {} --property {property}",
+            program::name(),
+            dynamo_text_files::quoted(scenario)
+        )
     });
     let refuted = |(named, report): &Checked| {
         let mut findings = report.properties().iter();

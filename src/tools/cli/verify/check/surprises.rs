@@ -2,9 +2,10 @@
 //! first one is shown with its cause and the commands that show its run. Each further one gets a
 //! single line.
 
-use super::answer::{reservations, unreached, verdicts, way_to_see};
+use super::answer::way_to_see;
 use super::{CheckArgs, Interim};
 use crate::report::suite::{Named, names};
+use crate::verify::columns::wrap_all;
 use dynamo_models::check::{Outcome, Report};
 use std::sync::atomic::Ordering;
 
@@ -35,9 +36,12 @@ impl Surprises {
             interim.has_told_a_cause.store(true, Ordering::Relaxed);
             let first = Vec::from_iter(all.drain(..all.len().min(1)));
             let mut lines = vec![format!("{name}: {}", named.scenario.title)];
-            lines.extend(verdicts(args, &named.scenario, &first));
-            lines.extend(unreached(report).filter(|_| is_unreached));
-            lines.extend(reservations(report, &first));
+            let printer = args.printer(report);
+            lines.extend(wrap_all(printer.verdicts(&first)));
+            if is_unreached {
+                lines.extend(wrap_all(printer.unreached()));
+            }
+            lines.extend(wrap_all(printer.reservations(&first)));
             lines.extend(first.iter().filter_map(|one| way_to_see(args, named, one)));
             text = format!("NOT AS EXPECTED in {}\n", self.first.insert(lines.join("\n")));
         } else if is_unreached {

@@ -84,13 +84,14 @@ pub(crate) struct SimulateArgs {
 /// cannot be written.
 pub(crate) fn run(args: SimulateArgs) -> anyhow::Result<ExitCode> {
     heed_interruptions()?;
-    let mut simulation = args.simulation()?;
+    let mut simulation = Simulation { protocol: crate::program::protocol(), ..args.simulation()? };
     crate::warn_of_zones(&simulation.cluster.zones);
     promised::demand(&mut simulation);
     if let Some(file) = &args.shrink {
         return smaller(&simulation, args.seed, file);
     }
     if let Some(file) = &args.minimise {
+        crate::program::refuse_variant("--minimise")?;
         return incident::minimise(&simulation, args.seed, file);
     }
     let seeds = Seeds { seed: args.seed, runs: args.runs, shard: args.shard };
@@ -202,7 +203,7 @@ fn smaller(simulation: &Simulation, seed: u64, file: &Path) -> anyhow::Result<Ex
     progress.finish_and_clear();
     let Some((smaller, seed)) = shrunk else { bail!("the run of seed {seed} cannot be repeated") };
     let path = quoted(file);
-    let again = format!("dynamo simulate {path} --seed {seed}");
+    let again = format!("{} simulate {path} --seed {seed}", crate::program::name());
     let head = format!("# Violates {property}: {}\n", crate::visible(&again));
     std::fs::write(file, head + &smaller.to_toml()?)
         .with_context(|| format!("cannot write {path}"))?;
