@@ -2,10 +2,9 @@
 //! parallel with its dependencies. This binary only has to be linked.
 
 fn main() -> std::process::ExitCode {
-    if dynamo_memory::left_in_process("/".as_ref()).is_some() {
-        dynamo_allocator::reserve_small_areas();
+    if dynamo_memory::has_own_limit() {
+        dynamo_allocator::reserve_areas_of(dynamo_memory::AREA_BYTES);
     }
-    #[cfg(feature = "verify")]
-    dynamo_engine::RELEASE_MEMORY.get_or_init(|| dynamo_allocator::release);
+    dynamo_memory::RELEASE.get_or_init(|| dynamo_allocator::release);
     dynamo::main_with(dynamo::variant::Protocol::default())
 }

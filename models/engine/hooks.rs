@@ -1,14 +1,7 @@
-//! Two hooks into the search. With `RELEASE_MEMORY`, a program tells every search how to return
-//! freed memory to the system. With `HIDES_STATES`, a state space marks the states whose steps jump
-//! over intermediate states.
+//! A hook into the search: with `HIDES_STATES`, a state space marks the states whose steps jump over
+//! intermediate states.
 
 use crate::Duty;
-use std::sync::OnceLock;
-
-/// A hook that the program can set. It makes the allocator return freed memory to the operating
-/// system. Without it, memory that one search has freed still counts against the memory limit of
-/// the next search.
-pub static RELEASE_MEMORY: OnceLock<fn()> = OnceLock::new();
 
 pub(crate) const HIDES_STATES_NAME: u64 = u64::MAX;
 

@@ -66,7 +66,7 @@ pub use coverage::{Coverage, KINDS, Taken};
 pub use exploration::{Exploration, Progress, Stopped};
 pub use fairness::Duty;
 pub use hash::{fingerprint, long_fingerprint};
-pub use hooks::{HIDES_STATES, RELEASE_MEMORY};
+pub use hooks::HIDES_STATES;
 pub use known::Known;
 pub use lasso::{fair_run, fair_steps, stem};
 pub use limits::{Limits, ProcessMemory};

@@ -1,6 +1,5 @@
 //! The limits that stop a search before it has visited all states.
 
-use crate::hooks::RELEASE_MEMORY;
 use crate::{Progress, STATE_BYTES, Stopped};
 use hashbrown::HashTable;
 use std::num::NonZero;
@@ -54,11 +53,11 @@ impl Limits {
         let over = |limit: Option<u64>, value: u64| limit.is_some_and(|limit| value >= limit);
         let is_full =
             || self.process.is_some_and(|process| process.must_end(progress, growth_bytes));
-        let process = is_full()
-            && RELEASE_MEMORY.get().is_none_or(|release| {
-                release();
-                is_full()
-            });
+        let process = is_full() && {
+            // Memory that an earlier search has freed must not count against this one.
+            dynamo_memory::release();
+            is_full()
+        };
         if over(self.states, progress.unique) {
             Some(Stopped::States)
         } else if process || over(self.memory_bytes, progress.memory_bytes) {

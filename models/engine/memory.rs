@@ -2,7 +2,7 @@
 //! no default limit.
 
 use crate::ProcessMemory;
-use dynamo_memory::{available, taken};
+use dynamo_memory::{Memory, taken};
 use std::path::Path;
 use std::sync::OnceLock;
 
@@ -21,7 +21,7 @@ impl ProcessMemory {
     /// Returns a limit of three quarters of the memory that is available now. `root` is the folder
     /// that contains `proc` and `sys`. It is `/`, except in tests.
     pub fn of_machine(root: &Path) -> Option<ProcessMemory> {
-        Some(ProcessMemory::limited_to(available(root)? / 4 * DEFAULT_QUARTERS))
+        Some(ProcessMemory::limited_to(Memory::of_process(root)?.left / 4 * DEFAULT_QUARTERS))
     }
 
     /// A limit of `limit_bytes` for a process that runs one search at a time.

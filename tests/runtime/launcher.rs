@@ -166,6 +166,33 @@ fn a_node_outlives_the_reader_of_its_log() {
 }
 
 #[test]
+fn a_new_cluster_overwrites_no_node_file() {
+    let user = User::new();
+    let file = user.data().join("n1.toml");
+    fs::create_dir(user.data()).unwrap();
+    fs::write(&file, "# mine").unwrap();
+    let (code, said) = text(&user.cluster_command(&[]).output().unwrap());
+    assert!(code == Some(64) && said.contains("n1.toml, and would overwrite it"), "{said}");
+    assert_eq!(fs::read_to_string(file).unwrap(), "# mine");
+}
+
+#[test]
+fn a_node_that_refuses_requests_is_not_up() {
+    let mut user = User::new();
+    user.start(&["--nodes", "3"]);
+    user.stop();
+    let file = user.data().join("n2.toml");
+    let usual = fs::read_to_string(&file).unwrap();
+    fs::write(file, usual.replace("reserve-mib = 16", "reserve-mib = 1000000000")).unwrap();
+    user.start(&[]);
+    let said = fs::read_to_string(user.log()).unwrap();
+    assert!(
+        said.contains("2 nodes are up") && said.contains("refuses requests: disk full"),
+        "{said}"
+    );
+}
+
+#[test]
 fn an_invalid_address_is_explained() {
     let (code, said) = User::new().run(&["get", "--node", "cart"]);
     assert_eq!(code, Some(64));

@@ -18,6 +18,7 @@ pub(crate) mod old_layouts;
 mod operations;
 mod other_clusters;
 mod procedures;
+mod refusals;
 mod resize;
 mod splits;
 mod variants;

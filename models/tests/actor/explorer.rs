@@ -63,23 +63,24 @@ fn the_properties_and_goals_of_a_user_are_listed() {
 }
 
 #[test]
-fn a_panic_of_the_model_ends_the_serving() {
-    // The property works during the check, and panics only once the Explorer serves.
+fn a_panic_of_a_variant_does_not_end_the_serving() {
+    // The variant works during the check, and panics only once the Explorer serves.
     static IS_SERVING: AtomicBool = AtomicBool::new(false);
     let scenario = Scenario::parse(ONE_COPY, "one copy").expect("a scenario");
-    let check = Check::new(&scenario).always("it", |_| {
-        assert!(!IS_SERVING.load(Ordering::SeqCst), "a mistake in the property");
-        true
+    let check = Check::new(&scenario).variant(|node, input| {
+        assert!(!IS_SERVING.load(Ordering::SeqCst), "a mistake in the variant");
+        node.handle(input)
     });
     let explorer =
         Explorer::new(&check.run().expect("a report"), ActorCluster::new).expect("a page");
     let listener = listen(([127, 0, 0, 1], 0).into()).expect("a free port");
     let address = listener.local_addr().expect("an address");
     IS_SERVING.store(true, Ordering::SeqCst);
-    let _page = ask(address, "/.states/1/0");
-    let end = explorer.serve(listener);
-    assert!(matches!(end, ExplorerError::Stopped(_)), "{end}");
-    assert!(end.to_string().starts_with("the Explorer has stopped unexpectedly"), "{end}");
+    thread::spawn(move || explorer.serve(listener));
+    for path in ["/.successors/1/0", "/.states/1/0", "/.status"] {
+        let answer = std::io::read_to_string(ask(address, path)).expect("an answer");
+        assert!(answer.starts_with("HTTP/1.1 200"), "{path}: {answer}");
+    }
 }
 
 #[test]

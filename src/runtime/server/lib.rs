@@ -12,6 +12,7 @@
 //! | `delays`, `timers` | how long the core's delays are, and which timers run |
 //! | `gossip` | when to gossip, and with which peer |
 //! | `admission` | which requests are refused under load, and how long bulk work waits |
+//! | `memory` | how a node divides its memory, and which writes it refuses when that is short |
 //! | `metrics` | all metrics for Prometheus |
 //! | `admin` | what an operator concludes from the status of all nodes |
 //! | `storage` | the storage engine: a write-ahead log |
@@ -25,6 +26,7 @@ pub mod delays;
 pub mod driver;
 pub mod file;
 pub mod gossip;
+pub mod memory;
 pub mod metrics;
 mod names;
 pub mod node;
@@ -35,6 +37,5 @@ pub mod trees;
 
 pub use admin::catch_up::AskPages;
 pub use node::Server;
-pub use node::examine::name_cluster;
-pub use node::hosts::{listen, resolve_host};
+pub use node::hosts::resolve_host;
 pub use sources::Sources;

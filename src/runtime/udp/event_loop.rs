@@ -13,22 +13,19 @@ use crate::lost_disk::LostDisk;
 use dynamo_client::wire::now_us;
 use dynamo_client::wire::socket::Received;
 use dynamo_protocol::config::Config;
-use dynamo_protocol::door::{Effects, Input};
-use dynamo_protocol::node::Node;
+use dynamo_protocol::door::Input;
 use dynamo_protocol::ring::Ring;
 use dynamo_protocol::versions::Incarnation;
 use dynamo_server::Server;
 use dynamo_server::driver::{Commit, Driver};
-use dynamo_server::node::{About, Now};
+use dynamo_server::node::{self, FirstStep, Now, Started};
 use dynamo_transport::codec::Datagram;
 use dynamo_transport::counters::Counters;
+use dynamo_transport::encryption::Secrets;
 use dynamo_transport::last_session_of;
 use mio::{Events, Interest, Poll, Token, Waker};
-use rand_xoshiro::Xoshiro256PlusPlus;
-use rand_xoshiro::rand_core::SeedableRng as _;
 use std::cmp::Reverse;
 use std::io::ErrorKind;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -36,9 +33,6 @@ use std::time::{Duration, Instant};
 /// batches. A higher limit would delay the first answer, and a lower one would sync the disk more
 /// often.
 const MAX_BATCH_DATAGRAMS: usize = 256;
-
-/// The node commits once this many bytes of writes are pending, even if more frames are waiting.
-const MAX_BATCH_BYTES: usize = 16 << 20;
 
 const SOCKET: Token = Token(0);
 const STOP: Token = Token(1);
@@ -58,6 +52,8 @@ pub struct UdpServer {
     hosts: Option<Hosts>,
     /// Whether the socket may hold datagrams that were not read yet.
     readable: bool,
+    /// The node commits once this many bytes of writes are pending, even if more frames are waiting.
+    batch_bytes: usize,
     flush_every: Duration,
     /// The deadline for syncing the buffered writes to disk; `None` if there are none.
     next_flush: Option<Duration>,
@@ -82,39 +78,46 @@ impl Clock {
     }
 }
 
-/// A protocol core that has just started, in three parts: its configuration; the node and its first
-/// effects; and the input that makes the node check for a rolled-back disk.
-type Core = (Arc<Config>, (Node<RecordedDisk>, Effects), Input);
-
+/// Opens the disk and starts the core on it. `bootstrap` says that the node is new.
 fn start_core(config: &NodeConfig, bootstrap: bool) -> Result<Core, NodeError> {
     let protocol = Arc::new(config.protocol()?);
     let latest = last_session_of(Clock::of(config).now().clock_us / 1000);
     let incarnation = Incarnation(rand::random());
     let started = start::start(config, &protocol, bootstrap, incarnation, latest)?;
-    Ok((protocol, started, Input::Verify { life: incarnation, latest }))
+    Ok(Core { protocol, started, first_step: FirstStep::CheckDisk(incarnation, latest) })
 }
 
-fn server_of(
-    config: &NodeConfig,
-    about: About,
-    bound: SocketAddr,
-    started: (Node<RecordedDisk>, Effects),
-    now: Now,
-) -> Server<RecordedDisk> {
-    let mut server =
-        Server::new(about, started, Xoshiro256PlusPlus::from_seed(rand::random()), now);
-    server.store_id = Some(server.node().store().log().last().life.store());
-    server.is_restored = server.node().store().is_older;
-    server.has_lost_disk = LostDisk::read(&config.data).is_set;
-    let damaged = server.node().store().damaged_records;
-    if damaged > 0 {
-        server.counters_mut().add("damaged-records", damaged);
+/// A protocol core that has just started on its data folder.
+pub(crate) struct Core {
+    pub(crate) protocol: Arc<Config>,
+    pub(crate) started: Started<RecordedDisk>,
+    pub(crate) first_step: FirstStep,
+}
+
+impl Core {
+    /// Starts the server of this core on `socket`.
+    fn serve(
+        self,
+        config: &NodeConfig,
+        (socket, secrets): (&Socket, Option<Secrets>),
+        hosts: Option<&Hosts>,
+        now: Now,
+    ) -> Result<Server<RecordedDisk>, NodeError> {
+        let Core { protocol, started, first_step } = self;
+        let damaged = started.node.store().damaged_records;
+        let mut boot = start::boot(config, protocol, started, now, first_step)?;
+        let (bound, is_local) = (socket.udp().local_addr()?, dynamo_client::names::is_local);
+        boot.socket = Some(node::Socket { bound, is_local });
+        boot.secrets = secrets.map(|secrets| (secrets, rand::random()));
+        if let Some(hosts) = hosts {
+            boot.about.me = hosts.me.member(boot.about.me.id);
+        }
+        let mut server = Server::start(boot, |server| _ = hosts.map(|hosts| hosts.locate(server)));
+        if damaged > 0 {
+            server.counters_mut().add("damaged-records", damaged);
+        }
+        Ok(server)
     }
-    let variant = config.protocol.name().map(|name| format!("variant {name}"));
-    let names = Vec::from_iter(config.cluster.name.clone().into_iter().chain(variant));
-    dynamo_server::name_cluster(&mut server, (!names.is_empty()).then(|| names.join(", ")));
-    dynamo_server::listen(&mut server, bound, dynamo_client::names::is_local);
-    server
 }
 
 impl UdpServer {
@@ -127,19 +130,8 @@ impl UdpServer {
         let socket = Socket::listen(config)?;
         let hosts =
             (!config.hosts.is_empty()).then(|| Hosts::new(config, secrets.clone())).transpose()?;
-        let founded = hosts.as_ref().map_or(config, |hosts| &hosts.config);
-        let (protocol, started, verify) = start_core(founded, bootstrap)?;
-        let mut udp = UdpServer::around(config, protocol, socket, started)?;
-        if let Some(hosts) = &hosts {
-            hosts.watch(&udp.stopper.waker)?;
-        }
-        udp.hosts = hosts;
-        if let Some(secrets) = secrets {
-            udp.server.encrypt(secrets, rand::random());
-        }
-        udp.follow_hosts();
-        udp.server.step(verify);
-        Ok(udp)
+        let core = start_core(hosts.as_ref().map_or(config, |hosts| &hosts.config), bootstrap)?;
+        UdpServer::around(config, core, (socket, secrets), hosts)
     }
 
     /// Gives the server the latest addresses of host names. Returns true if the core has to restart
@@ -151,7 +143,7 @@ impl UdpServer {
     /// Restarts the core with the initial layout that most other initial members use (`hosts.rs`).
     /// For the protocol, this is a crash followed by a restart.
     fn restart(mut self) -> Result<UdpServer, NodeError> {
-        let Some(Hosts { config, secrets, me, .. }) = &self.hosts else { return Ok(self) };
+        let Some(hosts) = &self.hosts else { return Ok(self) };
         tracing::warn!(
             "{} starts again: the other founders have resolved the host names differently",
             self.name
@@ -159,28 +151,21 @@ impl UdpServer {
         self.server.node_mut().store_mut().flush()?;
         // Drop the old server first, because it holds the lock on the data folder.
         drop(self.server);
-        let (protocol, started, verify) = start_core(config, false)?;
-        let about =
-            About { me: me.member(started.0.id()), ..config.about(protocol, started.0.id())? };
-        self.server =
-            server_of(config, about, self.socket.udp().local_addr()?, started, self.clock.now());
-        if let Some(secrets) = secrets {
-            self.server.encrypt(secrets.clone(), rand::random());
-        }
-        self.follow_hosts();
-        self.server.step(verify);
+        let (core, line) =
+            (start_core(&hosts.config, false)?, (&self.socket, hosts.secrets.clone()));
+        self.server = core.serve(&hosts.config, line, Some(hosts), self.clock.now())?;
         self.readable = true;
         Ok(self)
     }
 
-    /// Builds a `UdpServer` from its socket and from `started`, a protocol core that has already
-    /// started.
+    /// Builds a `UdpServer` from a core that has already started, and from its socket.
     pub(crate) fn around(
         config: &NodeConfig,
-        protocol: Arc<Config>,
-        mut socket: Socket,
-        started: (Node<RecordedDisk>, Effects),
+        core: Core,
+        (mut socket, secrets): (Socket, Option<Secrets>),
+        hosts: Option<Hosts>,
     ) -> Result<UdpServer, NodeError> {
+        let node = &core.started.node;
         let poll = Poll::new()?;
         poll.registry().register(socket.udp_mut(), SOCKET, Interest::READABLE)?;
         let waker = Arc::new(Waker::new(poll.registry(), STOP)?);
@@ -191,29 +176,33 @@ impl UdpServer {
         }
         if let Some(faults) = &config.faults {
             tracing::warn!("{} makes faults on purpose: {faults:?}", config.name());
-            socket.inject_faults(faults, started.0.id())?;
+            socket.inject_faults(faults, node.id())?;
         }
         let clock = Clock::of(config);
-        let about = config.about(protocol, started.0.id())?;
+        let me = config.me()?.member(node.id());
         // Warn about zone names that are suspiciously similar. Take the zones from the current
         // layout, because the configuration file still has the old ones after `dynamo admin zone`.
-        let members = started.0.membership().into_iter().flat_map(|known| known.members());
-        let members = members.chain((!started.0.is_member()).then_some(&about.me));
+        let members = node.membership().into_iter().flat_map(|known| known.members());
+        let members = members.chain((!node.is_member()).then_some(&me));
         for warning in
             dynamo_text_files::spelling::similar_zones(members.flat_map(|member| &member.zone))
         {
             tracing::warn!("{warning}");
         }
+        if let Some(hosts) = &hosts {
+            hosts.watch(&waker)?;
+        }
         Ok(UdpServer {
             name: config.name().into(),
-            server: server_of(config, about, listen, started, clock.now()),
+            batch_bytes: node.store().budget().batch_bytes(),
+            server: core.serve(config, (&socket, secrets), hosts.as_ref(), clock.now())?,
             socket,
             poll,
             clock,
             probe: Probe::new(waker.clone()),
             gather: Gather::new(),
             lost_disk: LostDisk::read(&config.data),
-            hosts: None,
+            hosts,
             stopper: Stopper { stopped: Arc::default(), waker },
             readable: true,
             flush_every: Duration::from_millis(config.flush_ms),
@@ -324,7 +313,7 @@ impl UdpServer {
             self.commit_and_send()?;
         }
         while self.server.handle_next() {
-            if self.server.node().store().waiting_bytes() > MAX_BATCH_BYTES {
+            if self.server.node().store().waiting_bytes() > self.batch_bytes {
                 self.commit_and_send()?;
             }
         }
@@ -396,7 +385,7 @@ impl Driver for UdpServer {
     }
 
     fn commit(&mut self) -> Result<Commit, NodeError> {
-        self.lost_disk.keep(self.server.has_lost_disk)?;
+        self.lost_disk.keep(self.server.has_lost_disk())?;
         let records = self.server.node_mut().store_mut().commit()?;
         if records > 0 {
             self.server.counters_mut().count("commits");

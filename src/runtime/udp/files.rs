@@ -1,6 +1,6 @@
 //! The files of a node's log.
 
-use dynamo_server::storage::files::Files;
+use dynamo_server::storage::files::{Files, PIECE_BYTES};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::hash::{BuildHasher as _, RandomState};
@@ -54,32 +54,49 @@ impl LogFiles {
     /// Rewrites the last log file. This is needed if a sync may have failed: the kernel may then treat
     /// cached pages as written although they are not on disk.
     ///
-    /// Reads the file twice, and returns false without changing anything unless both reads are
-    /// complete and equal. Rewriting an unreadable page as zeros would hide the damage from the
-    /// repair, and rewriting the result of a faulty read would destroy good data.
+    /// Reads each piece of the file twice, and returns false unless both reads are complete and
+    /// equal. Rewriting an unreadable page as zeros would hide the damage from the repair, and
+    /// rewriting the result of a faulty read would destroy good data.
     pub(super) fn renew_last(&mut self) -> Result<bool> {
         let Some((&last, file)) = self.open.last_key_value() else { return Ok(true) };
         let (old, new) = (path(&self.folder, last), self.folder.join("renewed"));
         let length = file.metadata()?.len() as usize;
-        // Keep only a hash of the first read. The node sets aside enough memory to hold one log
-        // file, so the bytes of both reads might not fit at once.
-        let hasher = RandomState::new();
-        let first = hasher.hash_one(self.read_what_is_readable(last, length).0);
-        let (bytes, is_whole) = self.read_what_is_readable(last, length);
-        if !is_whole || hasher.hash_one(&bytes) != first {
-            return Ok(false);
+        let read = |at: usize| {
+            let (bytes, is_whole) =
+                self.read_what_is_readable(last, at..length.min(at + PIECE_BYTES));
+            is_whole.then_some(bytes)
+        };
+        // Keep only hashes of the first read, so that a start needs no memory for the whole file.
+        let (hasher, starts) = (RandomState::new(), (0..length).step_by(PIECE_BYTES));
+        let hashes = starts.clone().map(|at| Some(hasher.hash_one(read(at)?)));
+        let Some(hashes) = hashes.collect::<Option<Vec<_>>>() else { return Ok(false) };
+        let copy_to = |target: &File| -> Result<bool> {
+            for (at, hash) in starts.clone().zip(&hashes) {
+                match read(at) {
+                    Some(bytes) if hasher.hash_one(&bytes) == *hash => {
+                        target.write_all_at(&bytes, at as u64)?;
+                    }
+                    _ => return Ok(false),
+                }
+            }
+            target.sync_all().map(|()| true)
+        };
+        let mut options = File::options();
+        options.read(true).write(true).create(true).truncate(true);
+        let copy = dynamo_text_files::private::open(&new, &mut options);
+        match copy.and_then(|copy| Ok((copy_to(&copy)?, copy))) {
+            Ok((true, copy)) => {
+                fs::rename(new, old)?;
+                self.open.insert(last, copy);
+                sync_folder(&self.folder).map(|()| true)
+            }
+            Ok((false, _)) => fs::remove_file(new).map(|()| false),
+            Err(_) => {
+                // There is no room for a second file, so rewrite the original file in place.
+                let _ = fs::remove_file(new);
+                copy_to(file)
+            }
         }
-        if dynamo_text_files::private::write(&new, &bytes).is_err() {
-            // There is no room for a second file, so rewrite the original file in place.
-            let _ = fs::remove_file(new);
-            return file.write_all_at(&bytes, 0).and_then(|()| file.sync_all()).map(|()| true);
-        }
-        let file = File::options().read(true).write(true).open(&new)?;
-        file.sync_all()?;
-        fs::rename(new, old)?;
-        self.open.insert(last, file);
-        sync_folder(&self.folder)?;
-        Ok(true)
     }
 
     fn file(&self, number: u64) -> Result<&File> {

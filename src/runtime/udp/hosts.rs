@@ -129,7 +129,14 @@ impl Hosts {
         })
     }
 
-    /// Passes the members' latest resolved addresses to `server`. Returns true if the founding
+    /// Gives the members' latest resolved addresses to a server that is starting.
+    pub(super) fn locate(&self, server: &mut Server) {
+        for (name, address) in &locked(&self.shared).addresses {
+            resolve_host(server, name, *address);
+        }
+    }
+
+    /// Passes the members' newly resolved addresses to `server`. Returns true if the founding
     /// members have chosen a different initial layout than this node. The caller must then restart
     /// the protocol core with [`Hosts::config`].
     pub(super) fn tell(&mut self, server: &mut Server<RecordedDisk>) -> bool {
@@ -144,8 +151,6 @@ impl Hosts {
         shared.has_changed = membership.version() > 0 || membership.change().is_some();
         let winner = shared.winner.take().filter(|_| !shared.has_changed);
         let winner = winner.filter(|winner| *winner != founding_of(&self.config));
-        // A restarted core gets a new server, which must be given the addresses again.
-        shared.has_news = winner.is_some();
         drop(shared);
         winner.inspect(|winner| self.adopt(winner)).is_some()
     }

@@ -1,134 +1,90 @@
-//! Watches how much more memory a node can get, because all keys stay in memory and a failed
-//! allocation aborts the process.
+//! Measures a node's budget of memory, which [`dynamo_server::memory`] divides.
 //!
-//! The node sets aside the memory that its next start needs to read a log file. Beyond that, it
-//! keeps a *reserve* for requests in flight. Below the reserve it refuses new keys, but still
-//! overwrites and deletes the keys that it has. These writes add a little memory too, so below half
-//! of the reserve the node refuses all writes. It always answers gets.
+//! The node decides by the bytes that it counts. The system's figure is only a last guard, for
+//! memory that other processes have taken or that the count has missed.
 
-use dynamo_protocol::door::Input;
-use dynamo_protocol::ids::Key;
-use dynamo_protocol::message::{AnyLayout, Message};
+use dynamo_server::memory::{Budget, Headroom};
 use std::path::Path;
 
-/// The reserve is the memory that the node uses, divided by this number, within the two limits
-/// below. A small node thus has a small reserve, and keeps working on a machine whose memory other
-/// programs have nearly filled.
-const RESERVE_DIVISOR: u64 = 3;
-const MIN_RESERVE_BYTES: u64 = 32 << 20;
-const MAX_RESERVE_BYTES: u64 = 1 << 30;
-/// The number of blocks into which a trial allocation is split.
-const TRIAL_BLOCKS: u64 = 16;
+/// With less memory left in the system, the node accepts only deletes. The limit is higher if a
+/// quarter of the node's reserve is more.
+const MIN_LEFT_BYTES: u64 = 16 << 20;
 
-/// The writes for which a node has enough memory.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Headroom {
-    #[default]
-    AllWrites,
-    KnownKeys,
-    NoWrites,
+/// A smaller budget is used without huge pages, which would take about 25 MiB that no count shows.
+#[cfg(target_os = "linux")]
+const HUGE_PAGES_FROM_BYTES: u64 = 1 << 30;
+
+#[derive(Debug)]
+pub(super) struct MemoryWatch {
+    pub(super) budget: Budget,
+    /// The writes that the node accepts.
+    pub(super) headroom: Headroom,
+    /// The limit of the cache for gets.
+    pub(super) cache_bytes: u64,
+    /// The memory that the system had left at the last measurement.
+    left: u64,
 }
 
-impl Headroom {
-    /// Measures the memory again, and logs a change. `start_bytes` is how much more memory the node
-    /// needs to start than to run.
-    pub(super) fn look(&mut self, start_bytes: u64) {
-        let root = Path::new("/");
-        let Some(used) = dynamo_memory::taken() else { return };
-        // Under `ulimit -v` or `ulimit -d`, an allocation can fail long before the pages in use
-        // reach the limit. So also try an allocation, to see how much the allocator really grants.
-        let wanted = start_bytes + 2 * reserve(used);
-        let in_process =
-            dynamo_memory::left_in_process(root).map(|left| allocatable(left.min(wanted)));
-        let Some(left) = in_process.into_iter().chain(dynamo_memory::available(root)).min() else {
-            return;
+impl Default for MemoryWatch {
+    fn default() -> MemoryWatch {
+        let (budget, headroom) = (Budget::UNKNOWN, Headroom::AllWrites);
+        MemoryWatch { budget, headroom, cache_bytes: 0, left: u64::MAX }
+    }
+}
+
+impl MemoryWatch {
+    /// Measures the budget again. The node's keys take `counted` bytes.
+    pub(super) fn measure(&mut self, counted: u64) {
+        let measure = || dynamo_memory::Memory::of_process(Path::new("/"));
+        let mut memory = measure();
+        // The system counts freed memory as used until the allocator gives it back.
+        if memory.is_some_and(|memory| memory.left < 2 * self.guard_bytes()) {
+            dynamo_memory::release();
+            memory = measure();
+        }
+        if let Some(memory) = memory {
+            #[cfg(target_os = "linux")]
+            if self.budget == Budget::UNKNOWN && memory.used + memory.left < HUGE_PAGES_FROM_BYTES {
+                // Ignore an error: the node then only reaches its last guard sooner.
+                let _ = rustix::thread::disable_transparent_huge_pages(true);
+            }
+            (self.budget, self.left) = (Budget { bytes: memory.used + memory.left }, memory.left);
+        }
+        self.count(counted);
+    }
+
+    fn guard_bytes(&self) -> u64 {
+        MIN_LEFT_BYTES.max(self.budget.reserve_bytes() / 4)
+    }
+
+    /// Decides which writes fit beside keys of `counted` bytes, and logs a change.
+    pub(super) fn count(&mut self, counted: u64) {
+        let guard = self.guard_bytes();
+        let by_system = if self.left < guard / 4 {
+            Headroom::NoWrites
+        } else if self.left < guard {
+            Headroom::Deletes
+        } else {
+            Headroom::AllWrites
         };
-        let next = self.after(left.saturating_sub(start_bytes), used);
-        if std::mem::replace(self, next) == next {
+        self.cache_bytes =
+            self.budget.cache_bytes(counted).min(self.left.saturating_sub(2 * guard));
+        let next = self.budget.headroom(counted, self.headroom).max(by_system);
+        if std::mem::replace(&mut self.headroom, next) == next {
             return;
         }
         let refused = match next {
             Headroom::AllWrites => return tracing::info!("the node has enough memory again"),
             Headroom::KnownKeys => "new keys",
-            Headroom::NoWrites => "all puts",
+            Headroom::Deletes => "all puts",
+            Headroom::NoWrites => "all puts and deletes",
         };
         tracing::warn!(
-            "the node uses {} MiB of memory and can get only {} MiB more, so it refuses {refused}; \
-             give it more memory",
-            used >> 20,
-            left >> 20
+            "the node's keys take {} of its {} MiB of memory, and {} MiB are left, so it refuses \
+             {refused}; give it more memory, or delete keys",
+            counted >> 20,
+            self.budget.bytes >> 20,
+            self.left >> 20
         );
-    }
-
-    /// Returns the next state of a node that uses `used` bytes, and can get `left` bytes more.
-    fn after(self, left: u64, used: u64) -> Headroom {
-        let reserve = reserve(used);
-        // A node that refuses new keys accepts them again only when it has a margin above the
-        // reserve. Otherwise each buffer that is freed or allocated could flip the state.
-        let margin = if self == Headroom::AllWrites { 0 } else { reserve / 4 };
-        if left < reserve / 2 {
-            Headroom::NoWrites
-        } else if left < reserve + margin {
-            Headroom::KnownKeys
-        } else {
-            Headroom::AllWrites
-        }
-    }
-
-    /// Whether the node has enough memory for the writes of `input`. `is_stored` says whether the
-    /// node already has a copy of a key.
-    pub(super) fn allows(self, input: &Input, is_stored: impl Fn(&Key) -> bool) -> bool {
-        if self != Headroom::KnownKeys {
-            return self == Headroom::AllWrites;
-        }
-        match input {
-            Input::Client { request, .. }
-            | Input::Peer { message: Message::AnyLayout(AnyLayout::Forward(request)), .. } => {
-                is_stored(&request.key)
-            }
-            Input::Peer { message, .. } if !message.is_answer() => message.keys().all(is_stored),
-            _ => false,
-        }
-    }
-}
-
-fn reserve(used: u64) -> u64 {
-    (used / RESERVE_DIVISOR).clamp(MIN_RESERVE_BYTES, MAX_RESERVE_BYTES)
-}
-
-/// Returns roughly how many of `bytes` the allocator grants now, by trial allocations. The blocks
-/// are never written to, so they take no physical memory. They are small enough to fit into the
-/// areas that the allocator has already reserved.
-fn allocatable(bytes: u64) -> u64 {
-    let block_bytes = bytes / TRIAL_BLOCKS;
-    let mut blocks = Vec::with_capacity(TRIAL_BLOCKS as usize);
-    for _ in 0..TRIAL_BLOCKS {
-        let mut block = Vec::<u8>::new();
-        if block.try_reserve_exact(block_bytes as usize).is_err() {
-            break;
-        }
-        blocks.push(block);
-    }
-    std::hint::black_box(&blocks).len() as u64 * block_bytes
-}
-
-#[cfg(test)]
-mod tests {
-    use super::Headroom::{AllWrites, KnownKeys, NoWrites};
-
-    #[test]
-    fn the_reserve_is_a_third_of_the_used_memory_within_its_bounds() {
-        for (used_mib, reserve_mib) in [(12, 32), (300, 100), (30_000, 1024)] {
-            let (used, reserve) = (used_mib << 20, reserve_mib << 20);
-            let lefts = [reserve, reserve - 1, reserve / 2, reserve / 2 - 1];
-            let states = lefts.map(|left| AllWrites.after(left, used));
-            assert_eq!(states, [AllWrites, KnownKeys, KnownKeys, NoWrites]);
-        }
-    }
-
-    #[test]
-    fn a_node_needs_a_margin_to_accept_new_keys_again() {
-        let after = |left_mib: u64| KnownKeys.after(left_mib << 20, 300 << 20);
-        assert_eq!([after(124), after(125)], [KnownKeys, AllWrites]);
     }
 }

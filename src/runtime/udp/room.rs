@@ -10,10 +10,10 @@
 //! that the core refuses writes in the same way (`memory.rs`).
 
 use crate::files::LogFiles;
-use crate::memory::Headroom;
+use crate::memory::MemoryWatch;
 use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::Key;
-use dynamo_protocol::message::{AnyLayout, Message, Operation, SameLayout};
+use dynamo_server::memory::{Headroom, only_deletes};
 use dynamo_server::storage::Log;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -37,7 +37,7 @@ pub(super) struct Room {
     has_room_for_deletes: bool,
     /// Whether the core is handling a delete that may use the reserve.
     is_deleting: bool,
-    memory: Headroom,
+    pub(super) memory: MemoryWatch,
     /// Whether the core is handling an input whose writes fit into the memory.
     fits_memory: bool,
 }
@@ -60,7 +60,7 @@ impl Room {
     /// this before the core handles `input`. `is_stored` says whether the node has a copy of a key.
     pub(super) fn begins(&mut self, input: &Input, is_stored: impl Fn(&Key) -> bool) {
         self.is_deleting = self.is_full && self.has_room_for_deletes && only_deletes(input);
-        self.fits_memory = self.memory.allows(input, is_stored);
+        self.fits_memory = self.memory.headroom.allows(input, is_stored);
     }
 
     /// Notes that the core has finished its input.
@@ -75,7 +75,7 @@ impl Room {
     }
 
     fn lacks_memory(&self) -> bool {
-        self.memory != Headroom::AllWrites
+        self.memory.headroom != Headroom::AllWrites
     }
 
     /// Returns when to check again while the disk or the memory is full.
@@ -84,13 +84,15 @@ impl Room {
         (self.is_full || self.lacks_memory()).then_some(looked + LOOK_EVERY)
     }
 
-    /// Checks the free space and the memory, if the last check is old enough.
+    /// Compares the keys with the budget of memory. Also measures that budget and the free space, if
+    /// the last measurement is old enough.
     pub(super) fn look(&mut self, folder: &Path, log: &Log<LogFiles>) {
+        self.memory.count(log.memory_bytes());
         if self.looked.is_some_and(|looked| looked.elapsed() < LOOK_EVERY) {
             return;
         }
         self.looked = Some(Instant::now());
-        self.memory.look(log.longest_file_bytes());
+        self.memory.measure(log.memory_bytes());
         // If the file system does not report its free space, the node notices a full disk only when
         // a write fails.
         if let Some(free_mib) = free_mib(folder) {
@@ -114,27 +116,6 @@ impl Room {
     }
 }
 
-/// Whether the input only deletes data: it is a delete request, its replication, or a message that
-/// carries only tombstones.
-fn only_deletes(input: &Input) -> bool {
-    match input {
-        Input::Client { request, .. }
-        | Input::Peer { message: Message::AnyLayout(AnyLayout::Forward(request)), .. } => {
-            matches!(request.operation, Operation::Put { value: None, .. })
-        }
-        // Recognise a replicated delete by its own tombstone, too. The object may still hold
-        // concurrent values that the delete did not replace.
-        Input::Peer {
-            message: Message::SameLayout(SameLayout::Replicate { id, object, .. }),
-            ..
-        } => object.is_deleted() || object.siblings().any(|it| it.by == *id && it.value.is_none()),
-        Input::Peer { message, .. } if !message.is_answer() => {
-            message.objects().next().is_some() && message.objects().all(|(_, it)| it.is_deleted())
-        }
-        _ => false,
-    }
-}
-
 /// Returns the free space of the file system that contains `folder`, in MiB; `None` if it is
 /// unknown.
 pub(super) fn free_mib(folder: &Path) -> Option<u64> {
@@ -151,7 +132,7 @@ mod tests {
     use super::*;
     use dynamo_protocol::door::Ambient;
     use dynamo_protocol::ids::{ClientId, RequestId};
-    use dynamo_protocol::message::Request;
+    use dynamo_protocol::message::{Operation, Request};
     use dynamo_protocol::versions::{Epoch, Stamp, Versioning};
 
     #[test]

@@ -22,12 +22,15 @@ use crate::journal::recorder::Recorder;
 use crate::lost_disk::LostDisk;
 use anyhow::{Error, Result, anyhow, bail, ensure};
 use dynamo_protocol::config::Config;
-use dynamo_protocol::door::{Effect, Effects, Ignored, Input, Note, Start};
+use dynamo_protocol::door::{Effect, Ignored, Note, Start};
 use dynamo_protocol::ids::{ClientId, NodeId};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::store::{Record, RecordKey, Store};
 use dynamo_protocol::versions::Incarnation;
+use dynamo_server::node::{About, Boot, FirstStep, Now, Started};
 use dynamo_server::trees::WithTrees;
+use rand_xoshiro::Xoshiro256PlusPlus;
+use rand_xoshiro::rand_core::SeedableRng as _;
 use std::sync::Arc;
 
 /// The number of bits of a random node id that are always 0. The id then fits into a JSON number
@@ -48,7 +51,7 @@ pub fn start(
     bootstrap: bool,
     incarnation: Incarnation,
     latest: ClientId,
-) -> Result<(Node<RecordedDisk>, Effects)> {
+) -> Result<Started<RecordedDisk>> {
     let attempt = || attempt(config, protocol, bootstrap, incarnation, latest);
     attempt().or_else(|error| match error.downcast_ref() {
         Some(DiskError::Damaged { .. } | DiskError::Failed(..)) => {
@@ -65,7 +68,7 @@ fn attempt(
     bootstrap: bool,
     incarnation: Incarnation,
     latest: ClientId,
-) -> Result<(Node<RecordedDisk>, Effects)> {
+) -> Result<Started<RecordedDisk>> {
     let (named, folder) = (config.me()?.id.map(NodeId), config.data.display());
     // Check the stored objects against the configured versioning scheme only if the configuration
     // still matches the founding settings. Otherwise a mistake in the configuration file would make
@@ -116,19 +119,45 @@ fn attempt(
     tell_loss(config, start);
     let mut node = Node::new(protocol.clone(), id, Recorder::new(WithTrees::new(disk)));
     recording::open(config, protocol, &mut node);
-    let effects = node.handle(Input::Start(start));
-    if effects.0.contains(&Effect::Note(Note::Ignored(Ignored::BadStart))) {
-        return Err(wrong_folder(config, protocol, &node));
+    let mut started = Started::new(node, start);
+    if started.effects.0.contains(&Effect::Note(Note::Ignored(Ignored::BadStart))) {
+        return Err(wrong_folder(config, protocol, &started.node));
     }
-    if matches!(start, Start::Amnesia { .. } | Start::Restored { .. }) {
+    if started.has_lost_disk() {
         LostDisk::read(&config.data).keep(true)?;
     }
-    node.store_mut().commit()?;
-    node.store_mut().flush()?;
-    recording::end_turn(&mut node);
+    started.node.store_mut().commit()?;
+    started.node.store_mut().flush()?;
+    recording::end_turn(&mut started.node);
     founding::keep(config, is_empty);
     crate::first_layout::keep(config);
-    Ok((node, effects))
+    Ok(started)
+}
+
+/// Returns the start of a server on a real data folder, without secrets and without a socket.
+pub fn boot(
+    config: &NodeConfig,
+    protocol: Arc<Config>,
+    started: Started<RecordedDisk>,
+    now: Now,
+    first_step: FirstStep,
+) -> Result<Boot<RecordedDisk>> {
+    let disk = started.node.store();
+    let variant = config.protocol.name().map(|name| format!("variant {name}"));
+    let names = Vec::from_iter(config.cluster.name.clone().into_iter().chain(variant));
+    let queue_bytes = disk.budget().queue_bytes();
+    Ok(Boot {
+        about: About { queue_bytes, ..config.about(protocol, started.node.id())? },
+        random: Xoshiro256PlusPlus::from_seed(rand::random()),
+        now,
+        secrets: None,
+        socket: None,
+        cluster_name: (!names.is_empty()).then(|| names.join(", ")),
+        store_id: Some(disk.log().last().life.store()),
+        has_lost_disk: LostDisk::read(&config.data).is_set,
+        first_step,
+        started,
+    })
 }
 
 /// Builds the error for a node whose data is outdated in a cluster that removes tombstones. `what`

@@ -4,7 +4,7 @@
 //! Only the node's own process can enable stepped mode. No datagram can switch it on.
 
 use crate::config::NodeConfig;
-use crate::event_loop::UdpServer;
+use crate::event_loop::{Core, UdpServer};
 use crate::socket::Socket;
 use crate::start;
 use anyhow::{Result, bail, ensure};
@@ -14,6 +14,7 @@ use dynamo_protocol::door::{Ambient, Input, Start};
 use dynamo_protocol::ids::ClientId;
 use dynamo_protocol::versions::Incarnation;
 use dynamo_server::driver::Driver as _;
+use dynamo_server::node::FirstStep;
 use mio::Events;
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
@@ -58,9 +59,8 @@ impl Stepped {
             }
         };
         let started = start::start(config, &protocol, is_first, incarnation, latest)?;
-        let mut udp = UdpServer::around(config, protocol, socket, started)?;
-        udp.server.accept_replayed_messages();
-        Ok(Stepped(udp))
+        let core = Core { protocol, started, first_step: FirstStep::Replay };
+        Ok(Stepped(UdpServer::around(config, core, (socket, None), None)?))
     }
 
     pub fn address(&mut self) -> Result<SocketAddr> {

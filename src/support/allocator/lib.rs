@@ -11,10 +11,10 @@ pub fn release() {
     mimalloc::collect(true);
 }
 
-/// Makes the allocator reserve memory in areas of 32 MiB, its smallest size.
+/// Makes the allocator reserve memory in areas of `bytes`, which must be at least 32 MiB.
 ///
 /// Under `ulimit -v` or `ulimit -d`, the default area of at least 128 MiB does not fit into the last
 /// part of the limit. The allocator then maps single pages, reuses them badly, and fails early.
-pub fn reserve_small_areas() {
-    mimalloc::option_set(mimalloc::sys::mi_option_arena_reserve, 32 * 1024);
+pub fn reserve_areas_of(bytes: u64) {
+    mimalloc::option_set(mimalloc::sys::mi_option_arena_reserve, (bytes >> 10) as _);
 }

@@ -4,6 +4,7 @@
 
 use std::fs::read_to_string;
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
 /// Returns the resident memory of this process, in bytes.
 #[cfg(target_os = "macos")]
@@ -20,10 +21,54 @@ pub fn taken() -> Option<u64> {
     kibibytes(&read_to_string("/proc/self/status").ok()?, "VmRSS:")
 }
 
-/// Returns how many bytes this process can allocate before the system swaps or kills it. That is
-/// the machine's available memory, or less if one of the process's control groups (cgroups) has
-/// less left. `root` is the folder that contains `proc` and `sys`. It is `/`, except in tests.
-pub fn available(root: &Path) -> Option<u64> {
+/// The memory of this process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Memory {
+    /// The bytes that the process has allocated and written to, without its code.
+    pub used: u64,
+    /// The bytes that the process can still allocate. This is the least of what the machine, the
+    /// process's control groups, and its own limits (`ulimit -v` and `ulimit -d`) have left.
+    pub left: u64,
+}
+
+impl Memory {
+    /// Measures the memory. `root` is the folder that contains `proc` and `sys`. It is `/`, except
+    /// in tests.
+    pub fn of_process(root: &Path) -> Option<Memory> {
+        let status = read_to_string(root.join("proc/self/status")).unwrap_or_default();
+        let size = |name: &str| kibibytes(&status, name).unwrap_or(0);
+        let used =
+            if cfg!(target_os = "macos") { taken()? } else { size("RssAnon:") + size("VmSwap:") };
+        let code_and_stacks = size("VmSize:").saturating_sub(size("VmData:"));
+        let [address_space, data] = own_limits(root);
+        let for_data = address_space.map(|limit| limit.saturating_sub(code_and_stacks));
+        // These limits also count what the allocator has reserved and not filled yet.
+        let in_process = for_data.into_iter().chain(data).min();
+        let in_process = in_process.map(|limit| limit.saturating_sub(used + AREA_BYTES));
+        Some(Memory { used, left: in_process.into_iter().chain(in_system(root)).min()? })
+    }
+}
+
+/// Under a limit of its own, the process lets its allocator reserve areas of this size.
+pub const AREA_BYTES: u64 = 32 << 20;
+
+/// Whether this process runs under `ulimit -v` or `ulimit -d`.
+pub fn has_own_limit() -> bool {
+    own_limits(Path::new("/")) != [None; 2]
+}
+
+/// A hook that the program can set, for [`release`].
+pub static RELEASE: OnceLock<fn()> = OnceLock::new();
+
+/// Makes the allocator return freed memory to the system, which counts it as used until then.
+pub fn release() {
+    if let Some(release) = RELEASE.get() {
+        release();
+    }
+}
+
+/// Returns how many bytes this process can allocate before the system swaps, throttles or kills it.
+fn in_system(root: &Path) -> Option<u64> {
     #[cfg(target_os = "macos")]
     if root == Path::new("/") {
         let mut system = sysinfo::System::new();
@@ -38,24 +83,13 @@ pub fn available(root: &Path) -> Option<u64> {
     Some(groups.filter_map(|group| left_in(&group)).fold(machine, u64::min))
 }
 
-/// Returns how many bytes this process can allocate before it reaches its own limits on address
-/// space and on data (`ulimit -v` and `ulimit -d`). Returns `None` if it has neither limit, or the
-/// system does not report them. [`available`] explains `root`.
-pub fn left_in_process(root: &Path) -> Option<u64> {
-    let limits = read_to_string(root.join("proc/self/limits")).ok()?;
-    let limit = |name: &str| -> Option<u64> {
+/// Returns the process's limits on its address space and on its data.
+fn own_limits(root: &Path) -> [Option<u64>; 2] {
+    let limits = read_to_string(root.join("proc/self/limits")).unwrap_or_default();
+    ["Max address space", "Max data size"].map(|name| {
         let line = limits.lines().find_map(|line| line.strip_prefix(name))?;
         line.split_whitespace().next()?.parse().ok()
-    };
-    let (address_space, data) = (limit("Max address space"), limit("Max data size"));
-    address_space.or(data)?;
-    let status = read_to_string(root.join("proc/self/status")).ok()?;
-    let size = |name: &str| kibibytes(&status, name).unwrap_or(0);
-    // An allocator reserves large areas long before it fills them, so count only the pages in use.
-    let used = size("RssAnon:") + size("VmSwap:");
-    let code_and_stacks = size("VmSize:").saturating_sub(size("VmData:"));
-    let for_data = address_space.map(|limit| limit.saturating_sub(code_and_stacks));
-    for_data.into_iter().chain(data).min().map(|limit| limit.saturating_sub(used))
+    })
 }
 
 /// Returns the folders of a control group (cgroup) and of all its ancestors. `line` is `0::/a/b`
@@ -74,18 +108,18 @@ fn folders(root: &Path, line: &str) -> Vec<PathBuf> {
 }
 
 fn left_in(group: &Path) -> Option<u64> {
-    let number = |names: [&str; 2]| {
-        let text = names.iter().find_map(|name| read_to_string(group.join(name)).ok())?;
-        text.trim().parse::<u64>().ok()
-    };
-    let limit = number(["memory.max", "memory.limit_in_bytes"])?;
-    let usage = number(["memory.current", "memory.usage_in_bytes"])?;
+    let number = |name: &str| read_to_string(group.join(name)).ok()?.trim().parse::<u64>().ok();
+    // Above `memory.high` the kernel slows the process down, and without swap that never ends.
+    let limits = ["memory.max", "memory.high", "memory.limit_in_bytes"];
+    let limit = limits.into_iter().filter_map(number).min()?;
+    let usage = number("memory.current").or_else(|| number("memory.usage_in_bytes"))?;
     let statistics = read_to_string(group.join("memory.stat")).unwrap_or_default();
-    // The kernel frees cached files when memory is needed, so they count as available.
-    let statistic = |names: [&str; 2]| names.iter().find_map(|name| value(&statistics, name));
-    let cache = statistic(["total_inactive_file", "inactive_file"]).unwrap_or(0)
-        + statistic(["total_active_file", "active_file"]).unwrap_or(0);
-    Some(limit.saturating_sub(usage.saturating_sub(cache)))
+    // The kernel frees cached files, names and inodes when memory is needed.
+    let statistic = |names: &[&str]| names.iter().find_map(|name| value(&statistics, name));
+    let reclaimable = statistic(&["total_inactive_file", "inactive_file"]).unwrap_or(0)
+        + statistic(&["total_active_file", "active_file"]).unwrap_or(0)
+        + statistic(&["slab_reclaimable"]).unwrap_or(0);
+    Some(limit.saturating_sub(usage.saturating_sub(reclaimable)))
 }
 
 fn kibibytes(text: &str, name: &str) -> Option<u64> {

@@ -8,6 +8,7 @@ pub mod contexts;
 mod experiments;
 pub mod export;
 mod help;
+mod log;
 mod operate;
 mod plot;
 mod program;
@@ -171,7 +172,7 @@ pub fn main(protocol: Protocol) -> ExitCode {
             return if error.use_stderr() { BAD_USAGE.into() } else { ExitCode::SUCCESS };
         }
     };
-    match result {
+    let code = match result {
         Ok(code) => code,
         Err(error) if is_closed_output(&error) => CLOSED_OUTPUT.into(),
         Err(error) => {
@@ -180,7 +181,9 @@ pub fn main(protocol: Protocol) -> ExitCode {
             }
             BAD_USAGE.into()
         }
-    }
+    };
+    log::finish();
+    code
 }
 
 static INTERRUPTED: AtomicBool = AtomicBool::new(false);
@@ -254,7 +257,7 @@ fn say_bytes(bytes: &[u8]) -> anyhow::Result<()> {
 
 /// Prints a line on standard error, or nothing if standard error is closed.
 fn tell(text: impl Display) {
-    let _ = writeln!(std::io::stderr(), "{}", harmless(text));
+    let _ = log::StandardError.write_all((harmless(text) + "\n").as_bytes());
 }
 
 fn write(file: &Path, content: impl AsRef<[u8]>) -> anyhow::Result<()> {

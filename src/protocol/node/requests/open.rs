@@ -64,6 +64,10 @@ impl Open {
         self.requests.len() >= limits::MAX_IN_FLIGHT || self.bytes >= limits::MAX_IN_FLIGHT_BYTES
     }
 
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     pub(super) fn scan(&self) -> &BTreeMap<RequestId, Pending> {
         self.note_access(None);
         &self.requests

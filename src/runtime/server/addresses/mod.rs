@@ -48,7 +48,7 @@ mod own;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use own::Socket;
+pub use own::Socket;
 
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{LayoutHash, Membership, Step, View};

@@ -3,12 +3,13 @@
 use super::entry::is_real;
 use std::net::{IpAddr, SocketAddr};
 
+/// The socket of a real node.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Socket {
-    pub(crate) bound: SocketAddr,
+pub struct Socket {
+    pub bound: SocketAddr,
     /// Tests whether an IP address belongs to this machine. If `bound` is a wildcard address, the
     /// socket receives on all such addresses.
-    pub(crate) is_local: fn(IpAddr) -> bool,
+    pub is_local: fn(IpAddr) -> bool,
 }
 
 #[derive(Debug)]

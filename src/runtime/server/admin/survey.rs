@@ -17,9 +17,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 /// The label that `dynamo status` shows for a node that has not joined, or was removed.
-const NO_MEMBER: &str = "no member";
+pub const NO_MEMBER: &str = "no member";
 
-const READY: &str = "ready";
+/// The label of a member that serves requests, and has nothing to fetch.
+pub const READY: &str = "ready";
 
 /// The answer of each node that was asked; `None` if it is silent.
 pub type Round = Vec<(SocketAddr, Option<Status>)>;

@@ -36,7 +36,7 @@ const IDLE_BYTES_PER_MS: usize = 256;
 
 /// The limit on the total size of the admitted requests, in bytes. The values of the waiting
 /// requests have a separate limit of the same size.
-const MAX_BYTES: usize = 32 * 1024 * 1024;
+pub(super) const MAX_BYTES: usize = 32 * 1024 * 1024;
 
 const MAX_WAITING: usize = 4096;
 
@@ -59,6 +59,8 @@ pub(crate) struct Queued {
 #[derive(Debug)]
 pub(crate) struct LargeRequests {
     timeout: Duration,
+    /// [`MAX_BYTES`], or less on a node with little memory.
+    pub(super) max_bytes: usize,
     waiting: VecDeque<Queued>,
     waiting_bytes: usize,
     /// For each admitted request, its size in bytes and a start time. The start time is set at
@@ -85,6 +87,7 @@ impl LargeRequests {
     pub(crate) fn new(timeout: Duration) -> LargeRequests {
         LargeRequests {
             timeout,
+            max_bytes: MAX_BYTES,
             waiting: VecDeque::new(),
             waiting_bytes: 0,
             admitted: BTreeMap::new(),
@@ -121,7 +124,7 @@ impl LargeRequests {
     /// Adds a request to the queue. If the queue is full, returns the request instead.
     pub(crate) fn push(&mut self, queued: Queued) -> Option<Queued> {
         let bytes = self.waiting_bytes + value_bytes(&queued.request);
-        if self.waiting.len() >= MAX_WAITING || bytes > MAX_BYTES {
+        if self.waiting.len() >= MAX_WAITING || bytes > self.max_bytes {
             return Some(queued);
         }
         self.waiting_bytes = bytes;
@@ -150,7 +153,7 @@ impl LargeRequests {
 
     fn has_room(&mut self, bytes: usize, now: Duration) -> bool {
         let idle = IDLE_BYTES_PER_MS.saturating_mul(self.timeout.as_millis() as usize);
-        let limit = self.served.get(now).max(idle).min(MAX_BYTES);
+        let limit = self.served.get(now).max(idle).min(self.max_bytes);
         let fits =
             |it: &Self| it.admitted.len() < MIN_REQUESTS || it.admitted_bytes + bytes <= limit;
         if !fits(self) {

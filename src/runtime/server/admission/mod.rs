@@ -20,6 +20,7 @@
 pub(crate) mod large;
 
 use dynamo_protocol::ids::{Key, RequestId};
+use dynamo_protocol::limits::MAX_OBJECT_BYTES;
 use large::LargeRequests;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -122,6 +123,18 @@ impl Admission {
             pause: Duration::ZERO,
             next_bulk: Duration::ZERO,
         }
+    }
+
+    /// Limits the bytes in progress for a node whose send queue has `queue_bytes`.
+    pub(crate) fn within(mut self, queue_bytes: usize) -> Admission {
+        self.large.max_bytes = (queue_bytes / 4).clamp(MAX_OBJECT_BYTES, large::MAX_BYTES);
+        self
+    }
+
+    /// Whether open requests that hold `open_bytes` of objects leave room for another request. The
+    /// size of a get's object is unknown when the get is admitted, so `large.rs` alone is not enough.
+    pub(crate) fn has_room_beside(&self, open_bytes: usize) -> bool {
+        open_bytes < 2 * self.large.max_bytes
     }
 
     /// Counts a request as in progress until `end` is called. Returns false if its address or its

@@ -101,6 +101,7 @@ impl Server {
             Input::Overload(request)
         } else if !(has_room && is_allowed)
             || self.closing.has_begun()
+            || !self.admission.has_room_beside(self.node.open_bytes())
             || self.endpoint.is_busy(address, is_put)
         {
             self.endpoint.counters.count("refused-busy");

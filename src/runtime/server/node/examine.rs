@@ -99,12 +99,6 @@ impl Census {
     }
 }
 
-/// Sets the cluster name that the node reports in its status answers. The core cannot supply the
-/// name, because it knows only a hash of it.
-pub fn name_cluster(server: &mut Server, name: Option<String>) {
-    server.cluster_name = name;
-}
-
 impl Server {
     /// Computes the node's status in one call, however many records it must read. Status requests
     /// from the network are instead spread over several event-loop iterations.

@@ -72,6 +72,7 @@ impl Server {
         if !self.admit_sender((from, address), view, &message) {
             return;
         }
+        self.reception.end_silence(self.now.at);
         // Allow large frames from this non-member, because it may be a former member. Such a node
         // first gossips, and then hands off its objects, which may be large.
         if view.version > 0 && !self.trusts(address) {

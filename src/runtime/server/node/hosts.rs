@@ -1,11 +1,11 @@
 //! Receives from the driver the addresses that the server cannot find without I/O: the resolved host
-//! names of other nodes, and the address of this node's socket.
+//! names of other nodes.
 
 use super::Server;
-use crate::addresses::{AddressBook, Socket};
+use crate::addresses::AddressBook;
 use dynamo_protocol::ids::NodeId;
 use dynamo_transport::endpoint::Endpoint;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 
 impl Server {
     /// Applies the table `[hosts]` of the configuration file: each member that is named there is
@@ -47,12 +47,6 @@ pub fn resolve_host(server: &mut Server, name: &str, address: SocketAddr) {
             server.follow_hosts();
         }
     }
-}
-
-/// Tells the server the address to which its socket is bound. `is_local` tests whether a given IP
-/// address belongs to this machine.
-pub fn listen(server: &mut Server, bound: SocketAddr, is_local: fn(IpAddr) -> bool) {
-    server.book.listen(Socket { bound, is_local });
 }
 
 /// Tells the endpoint the addresses of the members.

@@ -6,8 +6,12 @@
 //! never reach the cluster.
 //!
 //! A process is *ignored* if a member has answered its ping, but no member has sent it a message
-//! since its start. It then counts as cut off, and refuses all requests. A node in an ordinary
-//! partition gets no pong, so this rule does not concern it.
+//! since its start. A process that has had messages can become ignored later, when its node is moved.
+//! So after a silence it gossips with each member that answers a ping, and gossip is always answered.
+//! It is ignored if [`MAX_PROBES`] of these *probes* in a row get no answer.
+//!
+//! An ignored process counts as cut off, and refuses all requests until a message arrives. A node in
+//! an ordinary partition gets no pong, so these rules do not concern it.
 //!
 //! A single member can ignore this node too. If this cluster was restored from backups on other
 //! machines, the configuration file may still have the address of a member of the original cluster.
@@ -20,15 +24,27 @@ use dynamo_protocol::door::{Input, Timer};
 use dynamo_protocol::ids::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
+use std::time::Duration;
 
 /// The node warns that the members ignore it once it has received this many pongs and no protocol
 /// message. A smaller number could simply mean that the messages were lost.
 const PONGS_BEFORE_WARNING: u32 = 8;
 
+const MAX_PROBES: u32 = 8;
+const PROBE_EVERY: Duration = Duration::from_millis(250);
+
+/// The silence before the first probe is this many rounds of gossip, each of at least a second.
+const SILENT_ROUNDS: u32 = 2;
+
 /// What this process has received from other nodes since its start.
 #[derive(Debug, Default)]
 pub(super) struct Reception {
     has_message: bool,
+    silence: Duration,
+    /// The time from which a pong causes a probe. It is `None` before the first message.
+    next_probe: Option<Duration>,
+    /// The number of probes since the last message.
+    probes: u32,
     /// The number of pongs that have arrived before the first message.
     pongs: u32,
     /// The neighbours that this node has asked whether its disk is an old backup (`AskMark`), and
@@ -39,6 +55,16 @@ pub(super) struct Reception {
 }
 
 impl Reception {
+    pub(super) fn new(gossip_round: Duration) -> Reception {
+        let silence = SILENT_ROUNDS * gossip_round.max(Duration::from_secs(1));
+        Reception { silence, ..Reception::default() }
+    }
+
+    /// Records that some member's message has arrived at the time `now`.
+    pub(super) fn end_silence(&mut self, now: Duration) {
+        (self.next_probe, self.probes) = (Some(now + self.silence), 0);
+    }
+
     /// Records that a message from `sender` has arrived, which shows that `sender` does not ignore
     /// this node.
     pub(super) fn count_message(&mut self, sender: NodeId) {
@@ -50,11 +76,9 @@ impl Reception {
 
 impl Server {
     pub(super) fn is_ignored(&self) -> bool {
-        self.reception.pongs > 0
-            && !self.reception.has_message
-            && self.node.is_checking()
-            && self.node.is_member()
-            && !self.is_replaying()
+        let Reception { pongs, has_message, probes, .. } = self.reception;
+        let was_never_answered = pongs > 0 && !has_message && self.node.is_checking();
+        (was_never_answered || probes > MAX_PROBES) && self.node.is_member() && !self.is_replaying()
     }
 
     /// Returns the members whose addresses in the layouts a client must not use, each with the
@@ -77,21 +101,39 @@ impl Server {
             self.reception.running.insert(member);
         }
         if self.reception.has_message {
-            return;
+            return self.probe(member);
         }
         self.reception.pongs = self.reception.pongs.saturating_add(1);
         if !self.is_ignored() {
             return;
         }
         if self.reception.pongs == PONGS_BEFORE_WARNING {
-            tracing::warn!(
-                "{} refuses requests, because the members answer its pings but drop its messages; stop this \
-                 process if the node has moved, or else tell the members its address with `dynamo admin address`",
-                self.me.name
-            );
+            self.warn_of_being_ignored();
         }
         if !self.node.is_verifying() {
             self.step(Input::Timer(Timer::Gossip(member)));
         }
+    }
+
+    /// Gossips with `member`, which has just answered a ping, if no message has arrived for a while.
+    fn probe(&mut self, member: NodeId) {
+        let is_due = self.reception.next_probe.is_some_and(|due| due <= self.now.at);
+        if !is_due || self.node.is_verifying() || self.is_replaying() {
+            return;
+        }
+        self.reception.next_probe = Some(self.now.at + PROBE_EVERY);
+        self.reception.probes = self.reception.probes.saturating_add(1);
+        if self.reception.probes == MAX_PROBES + 1 && self.is_ignored() {
+            self.warn_of_being_ignored();
+        }
+        self.step(Input::Timer(Timer::Gossip(member)));
+    }
+
+    fn warn_of_being_ignored(&self) {
+        tracing::warn!(
+            "{} refuses requests, because the members answer its pings but drop its messages; stop this \
+             process if the node has moved, or else tell the members its address with `dynamo admin address`",
+            self.me.name
+        );
     }
 }

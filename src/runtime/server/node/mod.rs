@@ -16,6 +16,7 @@
 //! depends on a write. If the commit fails, the driver stops.
 
 mod aliases;
+mod boot;
 mod bulk;
 mod clients;
 mod clock;
@@ -44,10 +45,12 @@ mod rollback;
 mod scans;
 mod senders;
 
+pub use boot::{About, Boot, FirstStep, Socket, Started};
+
 use crate::addresses::AddressBook;
 use crate::admission::{Admission, Waiting};
-use crate::delays::{Delays, Lengths};
-use crate::gossip::{GossipClock, Pace};
+use crate::delays::Delays;
+use crate::gossip::GossipClock;
 use crate::metrics::Requests;
 use crate::timers::Timers;
 use aliases::Aliases;
@@ -55,7 +58,7 @@ use commands::Answers;
 use comparisons::Comparisons;
 use detector::Detector;
 use dynamo_protocol::config::Config;
-use dynamo_protocol::door::{Ambient, Effects, Input, Timer};
+use dynamo_protocol::door::{Ambient, Effects, Input, Start, Timer};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{LayoutHash, Phase};
 use dynamo_protocol::node::Node;
@@ -93,19 +96,6 @@ pub struct Now {
     pub at: Duration,
     /// The machine's clock, in microseconds since 1970. It may be wrong, and go back.
     pub clock_us: u64,
-}
-
-/// The configuration that the driver passes to a new `Server`.
-#[derive(Clone, Debug)]
-pub struct About {
-    /// This node's entry in its configuration. The node may not have joined the cluster yet.
-    pub me: Member,
-    pub config: Arc<Config>,
-    pub founders: BTreeMap<NodeId, SocketAddr>,
-    pub lengths: Lengths,
-    pub pace: Pace,
-    /// The limit on bytes queued for sending: `QUEUE_BYTES`, or less in a simulation.
-    pub queue_bytes: usize,
 }
 
 /// A whole node without I/O. Like [`Node`], it works with any store.
@@ -155,14 +145,14 @@ pub struct Server<S: ?Sized = dyn Store> {
     /// Whether this process has started on a backup or on a repaired store. If no member can
     /// confirm its layout, such a node may assume that the layout is current, even if the node
     /// stores no keys (`founders.rs`).
-    pub is_restored: bool,
+    is_restored: bool,
     /// Whether this node has lost a disk, or has seen a member declared down, since `dynamo status`
     /// last found all members healthy and their replicas equal. A node fetches its own keys again
     /// after a disk loss, but not the hints that it held for others. So some writes may be on fewer
-    /// than W nodes. The driver keeps this flag across restarts.
-    pub has_lost_disk: bool,
+    /// than W nodes.
+    has_lost_disk: bool,
     /// The random id of the node's store, reported as `STORE_ID` in status answers.
-    pub store_id: Option<u64>,
+    store_id: Option<u64>,
     cluster_name: Option<String>,
     examined: Examined,
     examinations: Examinations,
@@ -192,14 +182,13 @@ pub struct Server<S: ?Sized = dyn Store> {
 }
 
 impl<S: Store> Server<S> {
-    /// Wraps a core that has already been started. No two processes may share the state of
-    /// `random`.
-    pub fn new(
-        about: About,
-        (node, effects): (Node<S>, Effects),
-        mut random: Xoshiro256PlusPlus,
-        now: Now,
-    ) -> Server<S> {
+    /// Wraps a core that has been started, and takes its first step. Before that step, `locate` gives
+    /// the server the resolved addresses of host names.
+    pub fn start(boot: Boot<S>, locate: impl FnOnce(&mut Server<S>)) -> Server<S> {
+        let Boot { about, started, mut random, now, secrets, socket, first_step, .. } = boot;
+        let Boot { cluster_name, store_id, has_lost_disk, .. } = boot;
+        let has_lost_disk = has_lost_disk || started.has_lost_disk();
+        let Started { node, kind, effects } = started;
         let About { me, config, founders, lengths, pace, queue_bytes } = about;
         // Delay the first gossip by a random time, so that nodes that were started together do not
         // all gossip at the same moment.
@@ -211,7 +200,8 @@ impl<S: Store> Server<S> {
         let timeout = Duration::from_millis(lengths.request_timeout_ms);
         let detector = Detector::new(timeout, random.next_u64(), now.at);
         endpoint.uploads = Some(Vec::new());
-        endpoint.demands_stamps = config.protocol().name().is_some();
+        let is_replay = matches!(first_step, FirstStep::Replay);
+        endpoint.demands_stamps = config.protocol().name().is_some() && !is_replay;
         endpoint.limit_delays(lengths.request_timeout_ms, lengths.reap_ms, config.settings().reap);
         let mut server = Server {
             me,
@@ -222,7 +212,7 @@ impl<S: Store> Server<S> {
             named: BTreeSet::new(),
             deferred: VecDeque::new(),
             comparisons: Comparisons::default(),
-            admission: Admission::new(timeout),
+            admission: Admission::new(timeout).within(queue_bytes),
             inflow: Inflow::default(),
             outlines: Outlines::default(),
             answered: Vec::new(),
@@ -237,10 +227,10 @@ impl<S: Store> Server<S> {
             random,
             ambient: None,
             is_faulty: false,
-            is_restored: false,
-            has_lost_disk: false,
-            store_id: None,
-            cluster_name: None,
+            is_restored: matches!(kind, Start::Restored { .. }),
+            has_lost_disk,
+            store_id,
+            cluster_name,
             examined: Examined::default(),
             examinations: Examinations::default(),
             confirmations: Confirmations::default(),
@@ -251,7 +241,7 @@ impl<S: Store> Server<S> {
             repeats: Repeats::new(&lengths),
             aliases: Aliases::default(),
             founders: Founders::new(slow, now.at),
-            reception: Default::default(),
+            reception: ignored::Reception::new(slow),
             missed_layout: Default::default(),
             rivals: BTreeMap::new(),
             answers: Answers::default(),
@@ -262,12 +252,22 @@ impl<S: Store> Server<S> {
             observed: Observed::default(),
             node,
         };
-        server.start(effects);
+        server.perform_start(effects);
+        if let Some(socket) = socket {
+            server.book.listen(socket);
+        }
+        if let Some((secrets, seed)) = secrets {
+            server.encrypt(secrets, seed);
+        }
+        locate(&mut server);
+        if let FirstStep::CheckDisk(life, latest) = first_step {
+            server.step(Input::Verify { life, latest });
+        }
         server
     }
 
     /// Performs the `effects` of the core's start.
-    fn start(&mut self, effects: Effects) {
+    fn perform_start(&mut self, effects: Effects) {
         self.follow_membership();
         if !self.node.is_member() {
             tracing::info!(
@@ -311,10 +311,16 @@ impl<S: Store> DerefMut for Server<S> {
 
 impl Server {
     /// Encrypts all datagrams from now on, and refuses plain ones. [`Encryption::new`] explains `seed`.
-    pub fn encrypt(&mut self, secrets: Secrets, seed: [u8; 32]) {
+    fn encrypt(&mut self, secrets: Secrets, seed: [u8; 32]) {
         let mut encryption = Encryption::new(secrets, self.node.id().0, seed);
         encryption.members = Some(self.book.places());
         self.endpoint.encryption = Some(Box::new(encryption));
+    }
+
+    /// Whether some writes may be on fewer than W nodes, because a disk was lost. The driver keeps
+    /// this flag across restarts.
+    pub fn has_lost_disk(&self) -> bool {
+        self.has_lost_disk
     }
 
     pub fn counters(&self) -> &Counters {
@@ -436,12 +442,6 @@ impl Server {
         ];
         let large = self.admission.large.deadline(self.now.at);
         timers.into_iter().chain(others).chain([large]).flatten().min()
-    }
-
-    /// Prepares the server for a trace replay, which delivers the members' messages without the
-    /// stamps of their cluster.
-    pub fn accept_replayed_messages(&mut self) {
-        self.endpoint.demands_stamps = false;
     }
 
     /// Cancels `timer`, so that a trace replay can fire it manually. Returns whether it was set.

@@ -2,6 +2,7 @@
 
 use super::Place;
 use super::records::{OBJECT_TAG, decode_key, spell};
+use crate::memory::cost;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::store::RecordKey;
 use smallvec::SmallVec;
@@ -14,6 +15,8 @@ pub(super) struct Index {
     places: BTreeMap<Name, Place>,
     /// The total size of the current version of all records, in bytes.
     pub(super) live: u64,
+    /// The memory that the node needs for all records, in bytes.
+    pub(super) memory: u64,
     /// How many of the records are objects.
     pub(super) objects: u64,
     /// For each file, the total size of its records that are not outdated. Files without such
@@ -111,7 +114,10 @@ impl Index {
         let is_object = name.is_object();
         match self.places.insert(Name { created: self.era, ..name }, place) {
             Some(old) => self.release(old),
-            None => self.objects += u64::from(is_object),
+            None => {
+                self.objects += u64::from(is_object);
+                self.memory += cost(place.name.into(), is_object);
+            }
         }
     }
 
@@ -133,6 +139,7 @@ impl Index {
         let Some(old) = self.places.remove(name) else { return false };
         self.release(old);
         self.objects -= u64::from(name.is_object());
+        self.memory -= cost(old.name.into(), name.is_object());
         true
     }
 

@@ -133,10 +133,9 @@ impl<F: Files> Log<F> {
         self.is_buffered
     }
 
-    /// Returns the length of the longest file. [`Log::open`] needs this much memory besides the
-    /// index, because it reads each file as a whole.
-    pub fn longest_file_bytes(&self) -> u64 {
-        self.sealed.values().copied().fold(self.end, u64::max)
+    /// Returns the memory that the node needs for the records of this log, in bytes.
+    pub fn memory_bytes(&self) -> u64 {
+        self.index.memory
     }
 
     /// Begins a new generation of the log, for a new store or for a store that has lost commits.

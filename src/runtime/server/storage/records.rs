@@ -38,7 +38,7 @@ pub(crate) fn append_key(key: &RecordKey, to: &mut Vec<u8>) {
 }
 
 /// Passes the bytes of a record's name to `write`, part by part.
-pub(super) fn spell(key: &RecordKey, mut write: impl FnMut(&[u8])) {
+pub(crate) fn spell(key: &RecordKey, mut write: impl FnMut(&[u8])) {
     let mut named = |tag: u8, parts: &[&[u8]]| {
         write(&[tag]);
         parts.iter().for_each(|part| write(part));

@@ -14,7 +14,7 @@
 
 use super::batch::{self, Batch, Commit, ENTRY_BYTES, Generation, HEAD_BYTES};
 use super::clean::Cleaner;
-use super::files::{Files, read_file};
+use super::files::{Files, PIECE_BYTES, read_file};
 use super::index::{Index, Name};
 use super::patch::{Gap, Gaps};
 use super::records::{Unread, decode_key, read_record};
@@ -97,23 +97,26 @@ impl<F: Files> Log<F> {
         let last_file = found.keys().next_back().copied();
         let mut tail_bytes = 0;
         for (number, length) in found.iter().map(|(number, length)| (*number, *length)) {
-            let (bytes, is_whole) = read_file(&log.files, number, length as usize)?;
+            log.current = number;
+            // The rest is usually zeros, or one unfinished write. Only damage makes it long.
+            let (intact, synced) = log.load_intact(length as usize, &mut survey);
+            let (rest, is_whole) = read_file(&log.files, number, intact..length as usize)?;
             survey.has_gap |= !is_whole;
             log.gaps.has_unreadable_page |= !is_whole;
             let durable = match Some(number) == last_file {
-                true => durable_in(&bytes, answered),
+                true => durable_in(&rest, answered, synced),
                 // This is not the last file, so all its commits were durable: the log syncs a file
                 // before it starts the next file.
                 false => u64::MAX,
             };
-            log.current = number;
-            log.end = log.load(&bytes, durable, &mut survey);
+            let loaded = log.load((intact, &rest), durable, &mut survey);
+            log.end = (intact + loaded) as u64;
             if Some(number) != last_file {
                 // The log writes at least one batch to a file before it starts the next file. So a
                 // file without a readable batch is damaged.
                 survey.has_skipped |= log.end == 0;
                 log.sealed.insert(number, log.end);
-            } else if let Some(at) = bytes[log.end as usize..].iter().rposition(|byte| *byte != 0) {
+            } else if let Some(at) = rest[loaded..].iter().rposition(|byte| *byte != 0) {
                 tail_bytes = at + 1;
                 survey.has_gap |= survey.last.map_or(0, |last| last.number) < durable;
             }
@@ -144,9 +147,43 @@ impl<F: Files> Log<F> {
         Ok(Opened { log, last, has_gap, is_foreign })
     }
 
-    /// Indexes the batches of one file, and returns the offset at which the last one ends. Commits
-    /// up to number `durable` are known to have been synced.
-    fn load(&mut self, bytes: &[u8], durable: u64, survey: &mut Survey) -> u64 {
+    /// Indexes the batches at the start of the current file, as long as they are intact and no commit
+    /// is missing. Reads the file, which has `length` bytes, piece by piece.
+    ///
+    /// Returns the offset at which these batches end. If there are any, also returns their
+    /// generation, and the highest commit that they know to be synced.
+    fn load_intact(&mut self, length: usize, survey: &mut Survey) -> (usize, Option<Synced>) {
+        let (mut at, mut wanted, mut synced) = (0, PIECE_BYTES, None);
+        while let Ok(piece) = self.files.read(self.current, at as u64, wanted.min(length - at)) {
+            let mut rest = &piece[..];
+            while let Some(batch) = Batch::parse(rest).filter(|batch| survey.expects(batch)) {
+                let Commit { life, durable, .. } = batch.commit;
+                synced = Some((life, synced.map_or(durable, |(_, known)| durable.max(known))));
+                survey.takes(&batch, false, u64::MAX);
+                self.apply(at, &batch, Damage::None, survey);
+                (at, rest) = (at + batch.length(), &rest[batch.length()..]);
+            }
+            // Go on only if the next batch, or its header, has been cut off by the end of the piece.
+            let next = rest.get(..HEAD_BYTES).map_or(Some(HEAD_BYTES), batch::length_of);
+            match next {
+                Some(next) if rest.len() < next && next <= length - at => {
+                    wanted = next.max(PIECE_BYTES);
+                }
+                _ => break,
+            }
+        }
+        (at, synced)
+    }
+
+    /// Indexes the batches in `bytes`, which are the end of the current file from offset `begins` on.
+    /// Returns the offset in `bytes` at which the last batch ends. Commits up to number `durable`
+    /// are known to have been synced.
+    fn load(
+        &mut self,
+        (begins, bytes): (usize, &[u8]),
+        durable: u64,
+        survey: &mut Survey,
+    ) -> usize {
         let mut at = 0;
         loop {
             let intact = Batch::next(&bytes[at..], survey.life);
@@ -169,13 +206,14 @@ impl<F: Files> Log<F> {
                 || before.is_some_and(|before| before.wrapping_add(1) != batch.commit.number)
             {
                 let (file, next, oldest) = (self.current, batch.commit, batch.oldest);
-                self.gaps.all.push(Gap { file, bytes: at..at + skipped, before, next, oldest });
+                let bytes = begins + at..begins + at + skipped;
+                self.gaps.all.push(Gap { file, bytes, before, next, oldest });
             }
             at += skipped;
-            self.apply(at, &batch, damage, survey);
+            self.apply(begins + at, &batch, damage, survey);
             at += batch.length();
         }
-        at as u64
+        at
     }
 
     /// Adds the readable entries of the batch at offset `begins` to the index. Records unreadable
@@ -247,7 +285,16 @@ struct Survey {
     is_foreign: bool,
 }
 
+/// A generation of the log, and the number of a commit that was synced.
+type Synced = (Generation, u64);
+
 impl Survey {
+    /// Whether `batch` directly follows the batches so far.
+    fn expects(&self, batch: &Batch<'_>) -> bool {
+        self.last
+            .map_or(!self.has_skipped, |last| last.number.wrapping_add(1) == batch.commit.number)
+    }
+
     /// Returns whether recovery keeps `batch`. If an earlier commit is missing and was never
     /// synced, the log ends before that commit, and the result is false. If the missing commit was
     /// synced, the function sets `has_gap` and keeps `batch`.
@@ -267,9 +314,13 @@ impl Survey {
 }
 
 /// Returns the highest commit number known to have been synced. It is computed from `answered`, the
-/// last acknowledged commit, and from the batch headers in `bytes`, the log's last file.
-fn durable_in(bytes: &[u8], answered: Option<(Generation, u64)>) -> u64 {
+/// last acknowledged commit, and from the batch headers in `bytes`, the end of the log's last file.
+/// `earlier` sums up the batches of that file before `bytes`.
+fn durable_in(bytes: &[u8], answered: Option<Synced>, earlier: Option<Synced>) -> u64 {
     let (mut life, mut durable) = answered.unwrap_or_default();
+    if let Some(earlier) = earlier {
+        (life, durable) = (earlier.0, durable.max(earlier.1));
+    }
     let mut at = 0;
     while let Some((skipped, batch)) = Batch::next(&bytes[at..], life) {
         (life, durable) = (batch.commit.life, durable.max(batch.commit.durable));

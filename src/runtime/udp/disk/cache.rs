@@ -11,7 +11,6 @@ use dynamo_protocol::store::Record;
 use quick_cache::{Weighter, unsync};
 use std::cell::RefCell;
 
-const MAX_BYTES: u64 = 32 << 20;
 /// Objects whose values exceed this size are not cached. For them, the disk read is only a small
 /// part of the cost of a get.
 const MAX_VALUE_BYTES: usize = 4 << 10;
@@ -20,6 +19,8 @@ const ENTRY_BYTES: usize = 96;
 /// The estimated number of entries in a full cache, assuming values of 100 bytes. The cache library
 /// uses it to size its record of recently evicted keys.
 const USUAL_ENTRIES: usize = 128 << 10;
+/// The cache's limit changes in steps of this many bytes, so that not every new key changes it.
+const LIMIT_STEP: u64 = 1 << 20;
 
 pub(super) struct Cache {
     objects: RefCell<unsync::Cache<Key, Box<[u8]>, Bytes>>,
@@ -35,9 +36,18 @@ impl Weighter<Key, Box<[u8]>> for Bytes {
 }
 
 impl Cache {
+    /// Creates a cache that takes nothing until [`Cache::limit`] gives it room.
     pub(super) fn new() -> Cache {
-        let objects = unsync::Cache::with_weighter(USUAL_ENTRIES, MAX_BYTES, Bytes).into();
+        let objects = unsync::Cache::with_weighter(USUAL_ENTRIES, 0, Bytes).into();
         Cache { objects, is_in_get: false }
+    }
+
+    /// Limits the cache to about `bytes`, and evicts what no longer fits.
+    pub(super) fn limit(&mut self, bytes: u64) {
+        let (objects, bytes) = (self.objects.get_mut(), bytes / LIMIT_STEP * LIMIT_STEP);
+        if objects.capacity() != bytes {
+            objects.set_capacity(bytes);
+        }
     }
 
     /// Tells the cache which input the protocol core is about to handle, or `None` after the step.
@@ -98,6 +108,7 @@ mod tests {
     #[test]
     fn only_a_get_of_an_unchanged_object_skips_the_disk() {
         let (mut cache, key) = (Cache { is_in_get: true, ..Cache::new() }, Key::from("k"));
+        cache.limit(LIMIT_STEP);
         assert!(!is_hit(&cache, &key) && is_hit(&cache, &key));
         cache.forget(&key);
         assert!(!is_hit(&cache, &key) && is_hit(&cache, &key));
@@ -106,12 +117,15 @@ mod tests {
     }
 
     #[test]
-    fn the_cache_stays_within_its_limit() {
-        let cache = Cache { is_in_get: true, ..Cache::new() };
-        (0..2 * MAX_BYTES / 1024)
-            .for_each(|it| _ = is_hit(&cache, &Key(it.to_le_bytes().repeat(128))));
-        assert!(
-            (MAX_BYTES / 2..=MAX_BYTES).contains(&(1024 * cache.objects.borrow().len() as u64))
-        );
+    fn the_cache_stays_within_its_limit_and_shrinks_with_it() {
+        let mut cache = Cache { is_in_get: true, ..Cache::new() };
+        cache.limit(8 * LIMIT_STEP);
+        for number in 0..16 * LIMIT_STEP / 1024 {
+            is_hit(&cache, &Key(number.to_le_bytes().repeat(128)));
+        }
+        let mebibytes = |cache: &Cache| cache.objects.borrow().len().div_ceil(1024);
+        assert!((4..=8).contains(&mebibytes(&cache)));
+        cache.limit(0);
+        assert_eq!(mebibytes(&cache), 0);
     }
 }

@@ -33,6 +33,7 @@ use super::watermark::{self, WatermarkFile};
 use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
+use dynamo_server::memory::Budget;
 use dynamo_server::storage::{Failure, Log};
 use error::{describe, failed};
 use std::cell::{Cell, RefCell};
@@ -114,6 +115,11 @@ impl Disk {
         &self.log
     }
 
+    /// The memory that the node may use, as last measured.
+    pub(super) fn budget(&self) -> Budget {
+        self.room.memory.budget
+    }
+
     pub(super) fn free_mib(&self) -> Option<u64> {
         room::free_mib(&self.folder)
     }
@@ -152,6 +158,7 @@ impl Disk {
     pub fn commit(&mut self) -> Result<usize, DiskError> {
         self.check()?;
         self.room.look(&self.folder, &self.log);
+        self.cache.limit(self.room.memory.cache_bytes);
         #[cfg(feature = "museum")]
         if self.postpones_commit() {
             return Ok(0);

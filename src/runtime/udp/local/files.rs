@@ -4,7 +4,7 @@
 
 use super::{Plan, write, write_config};
 use crate::config::NodeConfig;
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use std::fs;
 use std::path::{Path, PathBuf};
 use toml::{Table, Value};
@@ -21,6 +21,12 @@ pub(super) fn update(folder: &Path, living: Option<Plan>, plan: &Plan) -> Result
     let before = match living {
         Some(living) => {
             dynamo_text_files::toml_text::read(&applied).unwrap_or(living).configs(folder)?
+        }
+        None if applied.is_empty() => {
+            refuse_foreign_files(folder, plan)?;
+            // This file shows the next start that an interrupted one has written the nodes' files.
+            write(&folder.join(APPLIED), &toml::to_string(plan)?)?;
+            Vec::new()
         }
         None => Vec::new(),
     };
@@ -49,6 +55,20 @@ pub(super) fn update(folder: &Path, living: Option<Plan>, plan: &Plan) -> Result
     }
     write(&folder.join(APPLIED), &toml::to_string(plan)?)?;
     Ok(files)
+}
+
+/// Fails if the folder of a new cluster already has a file with the name of a node's file.
+fn refuse_foreign_files(folder: &Path, plan: &Plan) -> Result<()> {
+    for config in plan.configs(folder)? {
+        let file = folder.join(format!("{}.toml", config.name()));
+        ensure!(
+            !file.exists(),
+            "`dynamo cluster` has not written {}, and would overwrite it; choose another --data, or \
+             start that node with `dynamo node`",
+            file.display()
+        );
+    }
+    Ok(())
 }
 
 /// Returns whether the `[cluster]` section in `file` differs from that of the generated `config`,

@@ -18,7 +18,9 @@ use anyhow::{Context, Result, bail};
 use dynamo_client::wire::caller::{Caller, PING_TIMEOUT};
 use dynamo_protocol::settings::Settings;
 use dynamo_protocol::store::{RecordKey, Store};
+use dynamo_server::admin::survey;
 use dynamo_server::delays::Lengths;
+use dynamo_transport::status::Digests;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::fs;
@@ -34,7 +36,9 @@ use std::time::Duration;
 /// The maximum number of nodes of a cluster on one machine.
 pub const MAX_LOCAL_NODES: u16 = 64;
 
-const TEMPORARY_RESERVE_MIB: u64 = 16;
+/// The disk space that each node keeps free. A local cluster must also work on a small disk, such as
+/// that of a container.
+const RESERVE_MIB: u64 = 16;
 
 /// How long the nodes may take to answer their first ping.
 pub const START_TIMEOUT: Duration = Duration::from_secs(30);
@@ -125,7 +129,7 @@ impl Plan {
                 "nodes": nodes,
             }))?;
             config.data = folder.join(&member.name);
-            config.reserve_mib = reserve_mib(folder, config.reserve_mib);
+            config.reserve_mib = RESERVE_MIB;
             config.journal.clone_from(&self.journal);
             config.check().map(|()| config)
         };
@@ -243,13 +247,22 @@ impl LocalCluster {
             .filter(|(node, _)| matches!(self.inputs.get(*node), Some(Some(_))))
     }
 
-    pub fn is_ready(&self) -> Result<bool> {
-        for &address in &self.addresses {
-            if Caller::towards(address)?.ping(address, PING_TIMEOUT)?.is_none() {
-                return Ok(false);
+    /// Returns each node that does not serve requests, with its state as `dynamo status` names it.
+    /// Returns `None` if some node does not answer yet.
+    pub fn unready(&self) -> Result<Option<Vec<(usize, &'static str)>>> {
+        let mut unready = Vec::new();
+        for (node, &address) in self.addresses.iter().enumerate() {
+            let mut caller = Caller::towards(address)?;
+            let Some(status) = caller.examine(address, Digests::Nothing, PING_TIMEOUT)? else {
+                return Ok(None);
+            };
+            // A node serves while it fetches its data. A former member is stopped later.
+            let state = survey::state(&status);
+            if !matches!(state, survey::READY | survey::NO_MEMBER | "refilling") {
+                unready.push((node, state));
             }
         }
-        Ok(true)
+        Ok(Some(unready))
     }
 
     /// Saves `plan` in `folder`, which marks the cluster as created. From now on, a node's empty
@@ -282,13 +295,6 @@ pub fn joiner(
     let joiner = JoinerConfig { name: format!("n{number}"), id, address, weight: 1, zone: None };
     let data = folder.join(&joiner.name);
     NodeConfig { node: String::new(), data, joiner: Some(joiner), ..founder.clone() }
-}
-
-/// Returns the disk space that a node in `folder` must keep free. Inside the temporary folder a
-/// small fixed reserve replaces `usual`, because that folder is often a small in-memory file system
-/// and its data is disposable.
-fn reserve_mib(folder: &Path, usual: u64) -> u64 {
-    if folder.starts_with(std::env::temp_dir()) { TEMPORARY_RESERVE_MIB } else { usual }
 }
 
 fn check_free(address: SocketAddr) -> Result<()> {

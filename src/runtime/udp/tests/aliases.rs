@@ -2,21 +2,20 @@
 //! may have lost its record of applied puts, so that a repeated put is not applied twice.
 
 use dynamo_fixtures::Disk;
-use dynamo_protocol::door::{Input, Start};
+use dynamo_protocol::door::Start;
 use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::message::{Answer, Operation, Request};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::settings::Settings;
 use dynamo_protocol::versions::Incarnation;
 use dynamo_server::Server;
-use dynamo_server::node::Now;
+use dynamo_server::node::{Boot, FirstStep, Now, Started};
 use dynamo_transport::alias::PingFor;
 use dynamo_transport::codec::Frame;
 use dynamo_transport::endpoint::{Endpoint, QUEUE_BYTES};
 use dynamo_transport::last_session_of;
 use dynamo_transport::notice::Notice;
 use dynamo_udp::local::Plan;
-use rand_xoshiro::rand_core::SeedableRng;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
@@ -31,15 +30,13 @@ fn started(start: Start) -> Server<Disk> {
     let plan = Plan { nodes: 1, cluster: Settings::new(1, 1, 1), ..Plan::default() };
     let config = plan.configs(Path::new("unused")).unwrap().remove(0);
     let protocol = Arc::new(config.protocol().unwrap());
-    let mut node = Node::new(protocol.clone(), ID, Disk::default());
-    let effects = node.handle(Input::Start(start));
+    let started = Started::new(Node::new(protocol.clone(), ID, Disk::default()), start);
     let about = config.about(protocol, ID).unwrap();
-    let mut server = Server::new(about, (node, effects), SeedableRng::seed_from_u64(0), NOW);
     let (Start::Bootstrap { incarnation } | Start::Amnesia { incarnation, .. }) = start else {
         panic!("{start:?} needs a disk with data");
     };
-    server.step(Input::Verify { life: incarnation, latest: last_session_of(CLOCK_MS) });
-    server
+    let check = FirstStep::CheckDisk(incarnation, last_session_of(CLOCK_MS));
+    Server::start(Boot::bare(about, started, NOW, check), |_| {})
 }
 
 fn first_start() -> Server<Disk> {

@@ -37,7 +37,7 @@ fn object(scheme: Versioning) -> Record {
 fn start(config: &NodeConfig, is_new: bool) -> Result<Node<RecordedDisk>, String> {
     let protocol = Arc::new(config.protocol().unwrap());
     let started = dynamo_udp::start::start(config, &protocol, is_new, Incarnation(1), ClientId(1));
-    started.map(|(node, _)| node).map_err(|error| error.to_string())
+    started.map(|started| started.node).map_err(|error| error.to_string())
 }
 
 /// Creates the data folder of a node, writes an object for each of `names()` in the log's last

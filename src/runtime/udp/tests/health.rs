@@ -1,6 +1,6 @@
 //! Tests when a node reports the cluster as whole (fully healthy).
 
-use dynamo_protocol::door::{Input, Start};
+use dynamo_protocol::door::Start;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::SameLayout;
 use dynamo_protocol::node::Node;
@@ -8,11 +8,10 @@ use dynamo_protocol::ring::RangeId;
 use dynamo_protocol::settings::Settings;
 use dynamo_protocol::versions::Incarnation;
 use dynamo_server::Server;
-use dynamo_server::node::Now;
+use dynamo_server::node::{Boot, FirstStep, Now, Started};
 use dynamo_transport::codec::{self, Frame};
 use dynamo_udp::disk::Disk;
 use dynamo_udp::local::Plan;
-use rand_xoshiro::rand_core::SeedableRng;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,11 +21,11 @@ fn equal_roots_make_a_pair_whole_until_the_node_stalls() {
     let folder = tempfile::tempdir().unwrap();
     let config = plan.configs(folder.path()).unwrap().remove(1);
     let protocol = Arc::new(config.protocol().unwrap());
-    let mut node = Node::new(protocol.clone(), NodeId(1), Disk::open(&config.data).unwrap());
-    let effects = node.handle(Input::Start(Start::Bootstrap { incarnation: Incarnation(1) }));
-    let (about, view) = (config.about(protocol, NodeId(1)).unwrap(), node.view());
+    let node = Node::new(protocol.clone(), NodeId(1), Disk::open(&config.data).unwrap());
+    let started = Started::new(node, Start::Bootstrap { incarnation: Incarnation(1) });
+    let (about, view) = (config.about(protocol, NodeId(1)).unwrap(), started.node.view());
     let server =
-        &mut Server::new(about, (node, effects), SeedableRng::seed_from_u64(0), Now::default());
+        &mut Server::start(Boot::bare(about, started, Now::default(), FirstStep::Serve), |_| {});
     let is_whole = |server: &Server| server.metrics().text().contains("\ndynamo_whole 1\n");
     assert!(!is_whole(server));
 

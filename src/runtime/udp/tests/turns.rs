@@ -13,13 +13,12 @@ use dynamo_protocol::settings::Settings;
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
 use dynamo_protocol::versions::{Incarnation, Versioning};
 use dynamo_server::Server;
-use dynamo_server::node::Now;
+use dynamo_server::node::{Boot, FirstStep, Now, Started};
 use dynamo_server::trees::WithTrees;
 use dynamo_transport::codec::{self, Frame};
 use dynamo_transport::status::Digests;
 use dynamo_udp::disk::Disk;
 use dynamo_udp::local::Plan;
-use rand_xoshiro::rand_core::SeedableRng;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,11 +40,11 @@ fn started(folder: &Path) -> Server<Disk> {
     };
     let config = Plan { nodes: 3, cluster, ..Plan::default() }.configs(folder).unwrap().remove(0);
     let protocol = Arc::new(config.protocol().unwrap());
-    let mut node = Node::new(protocol.clone(), NodeId(0), Disk::open(&config.data).unwrap());
-    let effects = node.handle(Input::Start(Start::Bootstrap { incarnation: Incarnation(1) }));
+    let node = Node::new(protocol.clone(), NodeId(0), Disk::open(&config.data).unwrap());
+    let started = Started::new(node, Start::Bootstrap { incarnation: Incarnation(1) });
     let about = config.about(protocol, NodeId(0)).unwrap();
     let mut server =
-        Server::new(about, (node, effects), SeedableRng::seed_from_u64(0), Now::default());
+        Server::start(Boot::bare(about, started, Now::default(), FirstStep::Serve), |_| {});
     end_turn(&mut server);
     server
 }

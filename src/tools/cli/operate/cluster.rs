@@ -17,6 +17,9 @@ use std::time::{Duration, Instant};
 /// Interval between checks whether all nodes answer.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
+/// How long the launcher waits for nodes that answer but refuse requests. It then says why they do.
+const READY_TIMEOUT: Duration = Duration::from_secs(5);
+
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Launch a cluster over UDP on this machine, one process per node.
@@ -164,11 +167,11 @@ fn continues(living: &Plan, plan: &Plan) -> bool {
     fixed(living) == fixed(plan)
 }
 
-/// Waits until all nodes answer. Returns an exit code if the cluster cannot start or was
-/// interrupted.
+/// Waits until all nodes answer, and then briefly until they serve. Returns an exit code if the
+/// cluster cannot start or was interrupted.
 fn await_start(cluster: &mut LocalCluster, inbox: &Receiver<Event>) -> Result<Option<ExitCode>> {
     let deadline = Instant::now() + START_TIMEOUT;
-    let mut failed = None;
+    let (mut failed, mut answered) = (None, None);
     loop {
         match inbox.recv_timeout(LOOK_EVERY) {
             Ok(Event::Line(name, line)) => tell(format_args!("{name} | {line}")),
@@ -179,12 +182,19 @@ fn await_start(cluster: &mut LocalCluster, inbox: &Receiver<Event>) -> Result<Op
             }
             Ok(Event::Stop) => failed = Some(ExitCode::SUCCESS),
             Err(_) if failed.is_some() => break,
-            Err(_) if cluster.is_ready()? => return Ok(None),
-            Err(_) if Instant::now() > deadline => {
-                tell("error: the nodes do not answer; their output above says why");
-                failed = Some(ExitCode::FAILURE);
-            }
-            Err(_) => {}
+            Err(_) => match cluster.unready()? {
+                Some(unready) => {
+                    let waited = answered.get_or_insert_with(Instant::now).elapsed();
+                    if unready.is_empty() || waited > READY_TIMEOUT {
+                        return Ok(None);
+                    }
+                }
+                None if Instant::now() > deadline => {
+                    tell("error: the nodes do not answer; their output above says why");
+                    failed = Some(ExitCode::FAILURE);
+                }
+                None => {}
+            },
         }
     }
     Ok(failed)
@@ -194,13 +204,23 @@ fn await_start(cluster: &mut LocalCluster, inbox: &Receiver<Event>) -> Result<Op
 /// member of the cluster.
 fn welcome(cluster: &mut LocalCluster, plan: &Plan, folder: &Path, temporary: bool) -> Result<()> {
     let Roll { members, removed, absent } = cluster.roll()?;
+    let unready = cluster.unready()?.unwrap_or_default();
     cluster.dismiss(&removed);
     let names = |all: &[SocketAddr]| all.iter().map(ToString::to_string).collect::<Vec<_>>();
     let addresses = names(&members);
-    let mut others = String::new();
+    let (mut up, mut others) = (addresses.clone(), String::new());
+    for (node, state) in unready {
+        let address = plan.addresses()?[node].to_string();
+        others += &format!("n{node} at {address} runs, but refuses requests: {state}\n");
+        up.retain(|other| *other != address);
+    }
+    let headline = match up.len() {
+        0 => "no node serves yet; `dynamo status` says what to do".into(),
+        count => format!("{count} nodes are up: {}", up.join(" ")),
+    };
     if !removed.is_empty() {
         let removed = names(&removed).join(" ");
-        others = format!("stopped, because they are no longer members: {removed}\n");
+        others += &format!("stopped, because they are no longer members: {removed}\n");
     }
     for (name, address) in absent {
         others += &format!(
@@ -217,7 +237,7 @@ fn welcome(cluster: &mut LocalCluster, plan: &Plan, folder: &Path, temporary: bo
     let nodes = members.len().max(now.n.into());
     let promises = super::promises(&plan.cluster, now, nodes, &folder.join("n0.toml"));
     let text = format!(
-        "{count} nodes are up: {all}\n{others}\
+        "{headline}\n{others}\
          data in {folder}{fate}\n\
          {promises}\n\
          in another terminal:\n  \
@@ -226,8 +246,6 @@ fn welcome(cluster: &mut LocalCluster, plan: &Plan, folder: &Path, temporary: bo
            {program} status --node {commas}\n\
          to crash a node: `kill -9` its process ({processes})\n\
          to stop the cluster: Ctrl-C, or `kill {process}` if it runs in the background\n",
-        count = addresses.len(),
-        all = addresses.join(" "),
         commas = addresses.join(","),
         folder = folder.display(),
         first = addresses[0],

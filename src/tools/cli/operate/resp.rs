@@ -68,6 +68,7 @@ pub(crate) fn run(args: RespArgs) -> Result<ExitCode> {
         "{listen} can be reached from other machines; give --password-file, --tls-cert and --tls-key, or within a \
          network that you trust --insecure"
     );
+    crate::log::start(false);
     let (secrets, max_connections) = (sealing.secrets, args.max_connections.get());
     let nodes = vec![NOBODY];
     let settings = Settings { nodes, secrets, timeout, patience, max_connections, password, tls };
@@ -85,7 +86,10 @@ pub(crate) fn run(args: RespArgs) -> Result<ExitCode> {
             );
         }
     };
-    crate::signals::on_stop(|| std::process::exit(0))?;
+    crate::signals::on_stop(|| {
+        crate::log::finish();
+        std::process::exit(0)
+    })?;
     tell(format_args!("Redis clients can connect to {}", listener.local_addr()?));
     gateway.serve(&listener)
 }

@@ -157,6 +157,10 @@ pub struct Machines {
     /// The capacity of a node's send queue for large messages, in KiB. The node refuses requests
     /// while the queue is full.
     pub queue_kib: usize,
+    /// The memory of a node, in KiB, until the faults end. Half of it is for keys, which take about
+    /// 300 bytes each. Without it, there is no limit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub memory_kib: Option<u64>,
     /// The longest time until a buffered write is on disk.
     pub flush_ms: u64,
     /// Whether nodes run the real write-ahead log on simulated files. A crash may then destroy
@@ -403,6 +407,7 @@ impl Default for Machines {
             commit: Delay::Constant(0.0),
             clock_skew_ms: 0,
             queue_kib: QUEUE_BYTES >> 10,
+            memory_kib: None,
             flush_ms: 1_000,
             log: false,
         }

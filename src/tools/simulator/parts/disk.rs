@@ -1,6 +1,7 @@
 //! A simulated disk. It tracks whether each write is uncommitted, buffered or durable, because a
 //! crash loses the first two kinds. It also logs every change of an object for the history checker.
 
+use crate::parts::memory::CountedMemory;
 use crate::parts::reads::Reads;
 use crate::parts::versions::Version;
 use dynamo_protocol::door::{Effects, Input};
@@ -32,6 +33,8 @@ pub(crate) struct Disk {
     goes_back: bool,
     /// Whether the disk counts as full. A crash clears this flag.
     pub(crate) is_full: bool,
+    /// The node's memory, if it has a limit.
+    memory: Option<CountedMemory>,
     /// The node's inputs and their effects, recorded for the next comparison with the proved model.
     /// `None` if this node is not compared with that model.
     pub(crate) steps: Option<Box<Steps>>,
@@ -62,6 +65,19 @@ pub(crate) struct Change {
 impl Disk {
     pub(crate) fn new(goes_back: bool) -> Disk {
         Disk { goes_back, ..Disk::default() }
+    }
+
+    /// Gives the node this many bytes of memory, or with `None` any amount.
+    pub(crate) fn limit_memory(&mut self, bytes: Option<u64>) {
+        self.memory = bytes.map(|bytes| CountedMemory::new(bytes, self.visible.keys()));
+    }
+
+    /// Follows the faults that have filled or freed the disk and the memory of `original`.
+    pub(crate) fn take_room_of(&mut self, original: &Disk) {
+        self.is_full = original.is_full;
+        if original.memory.is_none() {
+            self.memory = None;
+        }
     }
 
     /// The node's own copies, without hints.
@@ -203,6 +219,9 @@ impl Disk {
         };
         let after = record.as_ref().map(writes).unwrap_or_default();
         let is_removal = record.is_none();
+        if let Some(memory) = &mut self.memory {
+            memory.count(&name, self.visible.contains_key(&name), !is_removal);
+        }
         let dots =
             record.as_ref().and_then(object).into_iter().flat_map(Object::dots).collect::<Vec<_>>();
         let before = match record {
@@ -237,7 +256,7 @@ fn writes(record: &Record) -> Vec<Version> {
 
 impl Store for Disk {
     fn is_full(&self) -> bool {
-        self.is_full
+        self.is_full || self.memory.as_ref().is_some_and(CountedMemory::refuses)
     }
 
     fn get(&self, key: &RecordKey) -> Option<Record> {
@@ -289,6 +308,9 @@ impl Store for Disk {
 
     fn begins(&mut self, input: &Input) {
         self.reads.begin(input);
+        if let Some(memory) = &mut self.memory {
+            memory.begins(input, |key| self.visible.contains_key(&RecordKey::Object(key.clone())));
+        }
         if let Some(steps) = &mut self.steps {
             steps.0.push((input.clone(), Effects::default()));
         }
@@ -296,6 +318,9 @@ impl Store for Disk {
 
     fn ends(&mut self, effects: &Effects) {
         self.reads.end();
+        if let Some(memory) = &mut self.memory {
+            memory.ends();
+        }
         if let Some((_, noted)) = self.steps.as_mut().and_then(|steps| steps.0.last_mut()) {
             noted.clone_from(effects);
         }

@@ -13,6 +13,7 @@
 //! | `timings.rs` | the time for processing and for commits |
 //! | `disk.rs` | a node's disk, and the writes that a crash loses |
 //! | `log.rs` | the real write-ahead log on simulated files |
+//! | `memory.rs` | a node's memory, and the writes that it refuses when that is full |
 //! | `reads.rs` | counts the records that one step of a node reads |
 //! | `load.rs` | draws operations, keys and pauses |
 //! | `writers.rs` | chooses the requests of a load that continues after the faults |
@@ -36,6 +37,7 @@ pub(crate) mod layouts;
 pub(crate) mod ledger;
 pub(crate) mod load;
 pub(crate) mod log;
+pub(crate) mod memory;
 pub(crate) mod network;
 pub(crate) mod places;
 pub(crate) mod reads;

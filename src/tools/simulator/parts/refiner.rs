@@ -158,8 +158,8 @@ impl Refiner {
     pub(crate) fn check(&mut self, id: NodeId, disk: &mut Disk, now: Time) {
         let Some(noted) = disk.steps.take() else { return };
         let Some(shadow) = self.shadows.get_mut(&id) else { return };
-        shadow.node.store_mut().is_full = disk.is_full;
-        shadow.before.store_mut().is_full = disk.is_full;
+        shadow.node.store_mut().take_room_of(disk);
+        shadow.before.store_mut().take_room_of(disk);
         for (input, effects) in noted.0 {
             if self.steps == self.max_steps {
                 return;

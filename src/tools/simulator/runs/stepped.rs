@@ -5,7 +5,6 @@ use crate::parts::disk::Disk;
 use crate::parts::places::Place;
 use crate::world::host::about;
 use anyhow::{Context as _, Result, ensure};
-use dynamo_latency::stream;
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::{NodeId, RequestId};
@@ -15,7 +14,7 @@ use dynamo_protocol::node::Node;
 use dynamo_protocol::store;
 use dynamo_server::Server;
 use dynamo_server::driver::{Commit, Driver as _, InMemory};
-use dynamo_server::node::Now;
+use dynamo_server::node::{Boot, FirstStep, Now, Started};
 use dynamo_transport::codec::Frame;
 use dynamo_transport::endpoint::{Endpoint, QUEUE_BYTES};
 use std::collections::{BTreeMap, VecDeque};
@@ -57,13 +56,12 @@ impl Stepped {
 
     pub fn handle(&mut self, node: NodeId, input: Input) -> Result<()> {
         let index = node.0 as usize;
-        if let (Input::Start(_), Err(disk)) = (&input, &mut self.nodes[index]) {
-            let mut core = Node::new(self.config.clone(), node, std::mem::take(disk));
-            let effects = core.handle(input);
+        if let (Input::Start(start), Err(disk)) = (&input, &mut self.nodes[index]) {
+            let core = Node::new(self.config.clone(), node, std::mem::take(disk));
             let about = about(&self.config, node, self.nodes.len() as u32);
-            let (random, now) = (stream(0, node.0), Now::default());
-            let mut server = Server::new(about, (core, effects), random, now);
-            server.accept_replayed_messages();
+            let boot =
+                Boot::bare(about, Started::new(core, *start), Now::default(), FirstStep::Replay);
+            let server = Server::start(boot, |_| {});
             self.nodes[index] = Ok(Box::new(server));
             return self.exchange(node);
         }

@@ -4,6 +4,8 @@
 use crate::sample;
 use dynamo_simulator::pbs::{Delay, Legs, Quorum, Study};
 use dynamo_simulator::{Faults, Outcome, Property, Refine, Seeds, Shard, Simulation, Sum};
+use rand::{RngExt as _, SeedableRng as _};
+use rand_xoshiro::Xoshiro256PlusPlus;
 use std::num::NonZeroUsize;
 
 /// Returns the default setup, edited by `change`.
@@ -137,6 +139,30 @@ fn no_deleted_value_returns_while_tombstones_are_removed() {
     assert!(outcome.counts["reaped"] > sample(15, 50), "{:?}", outcome.counts);
     for property in Property::ALL.iter().copied().filter(|property| setup.must_hold(*property)) {
         assert_eq!(outcome.violations.get(&property), None);
+    }
+}
+
+/// Each seed draws a limit on the nodes' memory, which ends with the other faults.
+#[test]
+fn full_memories_refuse_puts_and_lose_none() {
+    let failed_puts = |outcome: &Outcome| -> u64 {
+        outcome.service.phases.iter().map(|phase| phase.total().puts.failed).sum()
+    };
+    for seed in 0..sample(6, 24) {
+        let run = |memory_kib| {
+            let setup = usual(|setup| {
+                (setup.cluster.reap, setup.timers.reap_ms) = (seed % 2 == 0, 1_000);
+                (setup.load.keys, setup.machines.memory_kib) = (200, memory_kib);
+            });
+            let seeds = Seeds { seed, runs: 1, shard: Shard::WHOLE };
+            let (outcome, ..) = setup.sweep(seeds, Refine::Off, two(), &|_| true).unwrap();
+            for property in outcome.violations.keys() {
+                assert!(!setup.must_hold(*property), "seed {seed}: {:?}", outcome.violations);
+            }
+            outcome
+        };
+        let limit = Xoshiro256PlusPlus::seed_from_u64(seed).random_range(2..12);
+        assert!(failed_puts(&run(Some(limit))) > failed_puts(&run(None)), "seed {seed}");
     }
 }
 

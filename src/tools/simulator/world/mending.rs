@@ -85,6 +85,7 @@ impl World {
             let host = &mut self.hosts[node as usize];
             let was_up = host.is_up();
             (host.faults, host.slowness) = (host.is_stopped.into(), 0.0);
+            host.server.node_mut().store_mut().limit_memory(None);
             if !was_up && !host.is_stopped {
                 self.restart(node);
             }

@@ -13,7 +13,7 @@ use dynamo_protocol::membership::Command;
 use dynamo_protocol::node::Node;
 use dynamo_protocol::versions::Incarnation;
 use dynamo_server::Server;
-use dynamo_server::node::About;
+use dynamo_server::node::{About, Boot, FirstStep, Started};
 use dynamo_server::trees::WithTrees;
 use dynamo_transport::encryption::Role;
 use dynamo_transport::last_session_of;
@@ -30,7 +30,7 @@ impl World {
         let skew = self.draw_skew();
         let incarnation = Incarnation(self.give());
         let start = Start::Bootstrap { incarnation };
-        let server = self.start(node, 0, skew, Disk::default(), start);
+        let server = self.start(node, (0, skew), Disk::default(), start, incarnation);
         self.places.add(node);
         self.hosts.push(Host {
             file: self.files.addresses(),
@@ -51,7 +51,7 @@ impl World {
             skew,
             is_flushing: false,
         });
-        self.verify(node, incarnation);
+        self.order(node, []);
     }
 
     /// Restarts a node that was down. If its disk was lost, the node starts with an empty one.
@@ -74,12 +74,12 @@ impl World {
             false => Start::Restart { latest },
             true => Start::Amnesia { incarnation, latest },
         };
-        let server = self.start(node, process, skew, disk, start);
+        let server = self.start(node, (process, skew), disk, start, incarnation);
         self.hosts[node as usize].file = self.files.addresses();
         let host = &mut self.hosts[node as usize];
         (host.server, host.woken, host.is_busy, host.is_flushing) = (server, None, false, false);
         host.old_disks = 0;
-        self.verify(node, incarnation);
+        self.order(node, []);
         // Nodes without data do not create a new cluster by themselves, so the operator does it.
         if matches!(start, Start::Amnesia { .. }) && self.are_all_disks_lost() {
             self.counters.count("founded-again");
@@ -99,14 +99,15 @@ impl World {
         })
     }
 
-    /// Starts a new process of a node, with the data on the node's disk.
+    /// Starts a new process of a node, with the data on the node's disk. The node asks its
+    /// neighbours whether that disk is an old backup, and takes `incarnation` if so.
     fn start(
         &mut self,
         node: u32,
-        process: u32,
-        skew: i64,
+        (process, skew): (u32, i64),
         mut disk: Disk,
         start: Start,
+        incarnation: Incarnation,
     ) -> Server<WithTrees<Disk>> {
         let id = NodeId(node.into());
         let (lengths, queue_bytes) = (self.setup.timers, self.setup.machines.queue_kib << 10);
@@ -117,39 +118,54 @@ impl World {
             about.me.address = self.address_of(node).to_string();
         }
         disk.is_full = self.operator.runbook.full.contains(&node);
+        disk.limit_memory(self.memory_limit());
         self.refiner.starts(&self.files.config, id, &mut disk);
-        let mut core = Node::new(self.files.config.clone(), id, WithTrees::new(disk));
-        let effects = core.handle(Input::Start(start));
-        let random = self.random_of(node, process);
-        let mut server = Server::new(about, (core, effects), random, self.clock(skew));
-        server.count_bytes();
-        server.is_restored = matches!(start, Start::Restored { .. });
-        if self.setup.sealed {
-            server.encrypt(secrets(&[Role::Member, Role::Client]), seed_of(id.0, process));
-        }
-        self.files.hosts.iter().for_each(|(member, address)| server.relocate(*member, *address));
-        server
+        let core = Node::new(self.files.config.clone(), id, WithTrees::new(disk));
+        let sealing = || (secrets(&[Role::Member, Role::Client]), seed_of(id.0, process));
+        let previous = self.hosts.get(node as usize).filter(|_| process > 0);
+        let boot = Boot {
+            about,
+            started: Started::new(core, start),
+            random: self.random_of(node, process),
+            now: self.clock(skew),
+            secrets: self.setup.sealed.then(sealing),
+            socket: None,
+            cluster_name: None,
+            store_id: None,
+            has_lost_disk: previous.is_some_and(|host| host.server.has_lost_disk()),
+            first_step: FirstStep::CheckDisk(incarnation, self.latest_session_at(skew)),
+        };
+        Server::start(boot, |server| {
+            server.count_bytes();
+            self.files
+                .hosts
+                .iter()
+                .for_each(|(member, address)| server.relocate(*member, *address));
+        })
+    }
+
+    /// The memory of each node in bytes; `None` if it has no limit. A limit is a fault, and ends
+    /// with the others.
+    pub(crate) fn memory_limit(&self) -> Option<u64> {
+        if self.has_ended { None } else { Some(self.setup.machines.memory_kib? << 10) }
     }
 
     fn random_of(&self, node: u32, process: u32) -> Xoshiro256PlusPlus {
         stream(self.seed, NODES + (u64::from(process) << 32 | u64::from(node)))
     }
 
-    /// Makes the node ask its neighbours whether its disk is an old backup. A node does this after
-    /// every start.
-    fn verify(&mut self, node: u32, incarnation: Incarnation) {
-        let latest = self.latest_session(node);
-        self.order(node, [Input::Verify { life: incarnation, latest }]);
-    }
-
     /// Returns the highest session id that, as far as `node` can tell, a client may have used so
     /// far. The client library derives session ids from the clock, so the result then depends on
     /// the node's clock. The simulator's own clients number their sessions consecutively.
     pub(crate) fn latest_session(&self, node: u32) -> ClientId {
+        self.latest_session_at(self.hosts[node as usize].skew)
+    }
+
+    fn latest_session_at(&self, skew: i64) -> ClientId {
         if self.sockets.is_none() {
             return self.clients.latest_session();
         }
-        last_session_of(self.clock(self.hosts[node as usize].skew).clock_us / 1000)
+        last_session_of(self.clock(skew).clock_us / 1000)
     }
 
     /// Draws how far a machine's clock is ahead of the true time, in microseconds.

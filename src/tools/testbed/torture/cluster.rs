@@ -3,7 +3,6 @@
 
 use anyhow::{Result, anyhow};
 use dynamo_client::wire::now_ms;
-use dynamo_latency::stream;
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::{ClientId, Key, RequestId};
@@ -14,7 +13,7 @@ use dynamo_protocol::settings::{Quorum, ReadRepair, Settings};
 use dynamo_protocol::versions::Incarnation;
 use dynamo_server::Server;
 use dynamo_server::driver::{Commit, Driver as _, InMemory};
-use dynamo_server::node::Now;
+use dynamo_server::node::{FirstStep, Now};
 use dynamo_transport::codec::Datagram;
 use dynamo_transport::codec::Frame;
 use dynamo_transport::endpoint::{Endpoint, QUEUE_BYTES};
@@ -22,7 +21,7 @@ use dynamo_transport::last_session_of;
 use dynamo_udp::config::NodeConfig;
 use dynamo_udp::disk::DiskError;
 use dynamo_udp::local::Plan;
-use dynamo_udp::start::{RecordedDisk, start};
+use dynamo_udp::start::{RecordedDisk, boot, start};
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -95,13 +94,12 @@ impl Cluster {
             let (life, latest) = (Incarnation(rand::random()), last_session_of(now_ms()));
             let begin = || start(config, protocol, bootstrap, life, latest);
             if let Some(started) = guarded(&mut self.failures, begin) {
-                let about = config.about(protocol.clone(), started.0.id())?;
-                let random = stream(rand::random(), rand::random());
-                let server = Server::new(about, started, random, self.clock());
-                self.nodes[node] = Some(server);
-                if self.asks && !bootstrap {
-                    self.turn(node, |server| server.step(Input::Verify { life, latest }));
-                }
+                let is_checked = self.asks && !bootstrap;
+                let first_step =
+                    if is_checked { FirstStep::CheckDisk(life, latest) } else { FirstStep::Serve };
+                let boot = boot(config, protocol.clone(), started, self.clock(), first_step)?;
+                self.nodes[node] = Some(Server::start(boot, |_| {}));
+                self.turn(node, |_| {});
                 self.deliver();
                 return Ok(());
             }

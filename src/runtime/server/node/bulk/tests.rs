@@ -7,7 +7,7 @@ use crate::admin::catch_up::MAX_LAGGING;
 use crate::admin::survey::Survey;
 use crate::delays::Lengths;
 use crate::gossip::Pace;
-use crate::node::{About, Now};
+use crate::node::{About, Boot, FirstStep, Now, Started};
 use crate::trees::WithTrees;
 use dynamo_fixtures::{Disk, object};
 use dynamo_protocol::config::Config;
@@ -22,7 +22,6 @@ use dynamo_transport::codec::Frame;
 use dynamo_transport::endpoint::QUEUE_BYTES;
 use dynamo_transport::inquiry::Horizons;
 use dynamo_transport::status::Digests;
-use rand_xoshiro::rand_core::SeedableRng;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::ops::Bound::{self, Unbounded};
@@ -89,12 +88,12 @@ fn owner(id: u64) -> Owner {
     let layout = Layout::new(STRATEGY, 3, (0..3).map(member).collect()).unwrap();
     let settings = Settings { strategy: STRATEGY, ..Settings::new(3, 2, 2) };
     let config = Arc::new(Config::founded_on(settings, layout).unwrap());
-    let mut node = Node::new(config.clone(), NodeId(id), WithTrees::default());
-    let effects = node.handle(Input::Start(Start::Bootstrap { incarnation: Incarnation(1) }));
+    let node = Node::new(config.clone(), NodeId(id), WithTrees::default());
+    let started = Started::new(node, Start::Bootstrap { incarnation: Incarnation(1) });
     let founders = (0..3).map(|id| (NodeId(id), address(id))).collect();
     let (lengths, pace) = (Lengths::DEFAULT, Pace::Fixed);
     let about = About { me: member(id), config, founders, lengths, pace, queue_bytes: QUEUE_BYTES };
-    Server::new(about, (node, effects), SeedableRng::seed_from_u64(id), Now::default())
+    Server::start(Boot::bare(about, started, Now::default(), FirstStep::Serve), |_| {})
 }
 
 fn store(owner: &mut Server, key: &str, object: &Object) {

@@ -93,7 +93,7 @@ pub(crate) struct NodeArgs {
 }
 
 pub(crate) fn run(args: NodeArgs) -> Result<ExitCode> {
-    log(args.json);
+    crate::log::start(args.json);
     allow_many_files();
     let path = args.config.or(args.file).expect("clap demands one of them");
     let mut file = ConfigFile::read(&path, args.insecure)?;
@@ -160,17 +160,4 @@ pub(crate) fn run(args: NodeArgs) -> Result<ExitCode> {
         Err(error) => return failed(&error),
     }
     Ok(ExitCode::SUCCESS)
-}
-
-/// Logs go to standard error; `DYNAMO_LOG=debug` shows more of them.
-fn log(json: bool) {
-    let level = std::env::var("DYNAMO_LOG").ok().and_then(|level| level.parse().ok());
-    let log = tracing_subscriber::fmt()
-        .with_max_level(level.unwrap_or(tracing_subscriber::filter::LevelFilter::INFO))
-        .with_writer(std::io::stderr)
-        .with_ansi(false)
-        .with_target(false)
-        // Ignore errors in writing the log: the node must keep running if standard error is closed.
-        .log_internal_errors(false);
-    if json { log.json().flatten_event(true).init() } else { log.init() }
 }

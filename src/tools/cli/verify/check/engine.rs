@@ -3,6 +3,7 @@
 use clap::{Args, ValueEnum};
 use dynamo_models::check::{self, Check, Gap, Method, Report};
 use dynamo_models::scenario::{Property, Scenario};
+use rustix::fs::{Access, access};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::LazyLock;
@@ -165,11 +166,22 @@ impl EngineArgs {
     }
 
     /// Creates the check of `scenario` with this encoding and engine. If a search runs out of
-    /// memory, it restarts on disk in the system's temporary folder.
+    /// memory, it restarts on disk in the user's cache folder.
     pub(in crate::verify) fn check<'a>(self, scenario: &'a Scenario) -> Check<'a> {
-        static OVERFLOW: LazyLock<PathBuf> = LazyLock::new(std::env::temp_dir);
+        static OVERFLOW: LazyLock<PathBuf> = LazyLock::new(overflow_folder);
         let check =
             Check::new(scenario).encoding(self.encoding.into()).engine(self.engine().into());
         check.overflow(&OVERFLOW)
     }
+}
+
+/// Returns the folder for searches that have run out of memory. The temporary folder is memory on
+/// some systems, so it serves only if the user's cache folder cannot be written.
+fn overflow_folder() -> PathBuf {
+    let is_writable = |folder: &PathBuf| {
+        let existing = folder.ancestors().find(|ancestor| ancestor.exists());
+        existing.is_some_and(|path| path.is_dir() && access(path, Access::WRITE_OK).is_ok())
+    };
+    let cache = crate::user_folder(|xdg| Some(etcetera::BaseStrategy::cache_dir(xdg)));
+    cache.filter(is_writable).unwrap_or_else(std::env::temp_dir)
 }

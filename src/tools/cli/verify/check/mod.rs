@@ -131,7 +131,7 @@ pub(crate) struct CheckArgs {
     /// Stop the search of a scenario after about this many states
     #[arg(long, value_name = "N")]
     max_states: Option<u64>,
-    /// Memory limit, such as 512MiB or 4GiB. At the limit the search continues on disk in $TMPDIR,
+    /// Memory limit, such as 512MiB or 4GiB. At the limit the search continues on disk in ~/.cache/dynamo,
     /// and stops if that is not enough [default: three quarters of the available memory]
     #[arg(long, value_name = "SIZE", value_parser = question::bytes)]
     max_memory: Option<u64>,

@@ -4,7 +4,7 @@
 use super::sockets::Sockets;
 use dynamo_fixtures::Disk;
 use dynamo_protocol::config::Config;
-use dynamo_protocol::door::{Input, Start};
+use dynamo_protocol::door::Start;
 use dynamo_protocol::ids::{ClientId, NodeId};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::{Layout, Member, Strategy};
@@ -14,7 +14,7 @@ use dynamo_server::Server;
 use dynamo_server::delays::Lengths;
 use dynamo_server::driver::{Commit, Driver as _, InMemory};
 use dynamo_server::gossip::Pace;
-use dynamo_server::node::{About, Now};
+use dynamo_server::node::{About, Boot, FirstStep, Now, Started};
 use dynamo_transport::codec::{Datagram, Frame};
 use dynamo_transport::encryption::{Encryption, Role, Secret, Secrets};
 use dynamo_transport::endpoint::{Endpoint, QUEUE_BYTES};
@@ -198,8 +198,7 @@ impl Network {
             Flag::Restored => Start::Restored { incarnation, latest },
             Flag::None => Start::Restart { latest },
         };
-        let mut core = Node::new(config.clone(), *id, std::mem::take(disk));
-        let effects = core.handle(Input::Start(start));
+        let started = Started::new(Node::new(config.clone(), *id, std::mem::take(disk)), start);
         let about = About {
             me: member(*id, *address),
             config,
@@ -209,17 +208,18 @@ impl Network {
             queue_bytes: QUEUE_BYTES,
         };
         let random = Xoshiro256PlusPlus::seed_from_u64(self.random.next_u64());
-        let server = server.insert(Server::new(about, (core, effects), random, self.now));
-        server.is_restored = matches!(start, Start::Restored { .. });
-        if let Some(secrets) = &self.secrets {
+        let secrets = self.secrets.clone().map(|secrets| {
             let mut seed = [0; 32];
             self.random.fill_bytes(&mut seed);
-            server.encrypt(secrets.clone(), seed);
-        }
-        for (node, address) in &file.hosts {
-            dynamo_server::resolve_host(server, &node.to_string(), *address);
-        }
-        server.step(Input::Verify { life: incarnation, latest });
+            (secrets, seed)
+        });
+        let check = FirstStep::CheckDisk(incarnation, latest);
+        let boot = Boot { random, secrets, ..Boot::bare(about, started, self.now, check) };
+        *server = Some(Server::start(boot, |server| {
+            for (node, address) in &file.hosts {
+                dynamo_server::resolve_host(server, &node.to_string(), *address);
+            }
+        }));
     }
 
     pub(super) fn wait(&mut self, ms: usize) {

@@ -48,6 +48,28 @@ fn the_old_machine_of_a_moved_node_is_cut_off_and_acknowledges_nothing() {
 }
 
 #[test]
+fn an_old_machine_that_has_served_during_the_move_is_cut_off_after_it() {
+    for_seeds(4, |network| {
+        network.fill(0);
+        let moved = network.draw(FOUNDERS);
+        network.stop(moved);
+        let machine = &network.machines[moved];
+        let (id, address) = (machine.id, machine.address);
+        let (file, disk) = (machine.file.clone(), machine.disk.clone());
+        let step = network.relocate(moved);
+        let old = network.add(Side::Original, id, address, file);
+        network.machines[old].disk = disk;
+        network.start(old, Flag::None);
+        network.wait(3_000);
+        let other = (moved + 1) % FOUNDERS;
+        assert!(network.tell(other, Command::Stage(step)) && network.commit(other));
+        network.wait(20_000);
+        assert!(!acknowledges_alone(network, old) && acknowledges_alone(network, moved));
+        assert!(network.status(old, Digests::Nothing).unwrap().is_cut_off());
+    });
+}
+
+#[test]
 fn a_node_that_restarts_without_its_peers_still_takes_puts() {
     for_seeds(4, |network| {
         (0..FOUNDERS).for_each(|machine| network.stop(machine));

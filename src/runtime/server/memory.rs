@@ -1,0 +1,177 @@
+//! Divides a node's memory, and decides which writes the node refuses when its keys fill their part.
+//!
+//! All keys stay in memory, and a failed allocation aborts the process. So the node counts the bytes
+//! of its keys, and keeps a *reserve* free of them. The send queues, the requests in flight and the
+//! next batch of writes live in the reserve. The cache for gets takes only what the keys leave free.
+//!
+//! | counted bytes | the node accepts |
+//! |---|---|
+//! | outside the reserve | all writes |
+//! | up to an eighth into the reserve | writes to the keys that it has |
+//! | up to a quarter into the reserve | deletes of these keys |
+//!
+//! A delete takes memory until its tombstone is reaped, and then frees more than it took. So a full
+//! node can always be emptied: a delete that does not fit succeeds after the next reaping.
+
+use crate::storage::records::spell;
+use dynamo_protocol::door::Input;
+use dynamo_protocol::ids::Key;
+use dynamo_protocol::message::{AnyLayout, Message, Operation, SameLayout};
+use dynamo_protocol::store::RecordKey;
+use dynamo_transport::endpoint::QUEUE_BYTES;
+
+const MIB: u64 = 1 << 20;
+/// The reserve is a quarter of the memory, within these two limits. It is never more than half.
+const MIN_RESERVE_BYTES: u64 = 64 * MIB;
+const MAX_RESERVE_BYTES: u64 = 256 * MIB;
+/// The smallest send queue holds two objects of the largest size.
+const MIN_QUEUE_BYTES: u64 = 8 * MIB;
+const MAX_CACHE_BYTES: u64 = 32 * MIB;
+
+/// The memory of one entry of the log's index without its name, in a B-tree that is half empty.
+const ENTRY_BYTES: u64 = 120;
+/// The memory of one entry of a Merkle tree without its key.
+const LEAF_ENTRY_BYTES: u64 = 40;
+
+/// Returns the memory that a node needs for a record whose name has `name_bytes`. An object also has
+/// an entry in a Merkle tree, whose leaves double when they grow.
+pub(crate) fn cost(name_bytes: usize, is_object: bool) -> u64 {
+    let name = name_bytes as u64;
+    let in_tree = if is_object { (LEAF_ENTRY_BYTES + name) * 3 / 2 } else { 0 };
+    // The allocator rounds each size up, by at most a quarter.
+    ENTRY_BYTES + name * 5 / 4 + in_tree
+}
+
+/// Returns the memory that a node needs for the record `name`, without its content.
+pub fn cost_of(name: &RecordKey) -> u64 {
+    let mut bytes = 0;
+    spell(name, |part| bytes += part.len());
+    cost(bytes, matches!(name, RecordKey::Object(_)))
+}
+
+/// The memory that a node may use in all.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Budget {
+    pub bytes: u64,
+}
+
+impl Budget {
+    /// The budget on a system that does not report its memory.
+    pub const UNKNOWN: Budget = Budget { bytes: u64::MAX };
+
+    pub fn reserve_bytes(self) -> u64 {
+        (self.bytes / 4).clamp(MIN_RESERVE_BYTES, MAX_RESERVE_BYTES).min(self.bytes / 2)
+    }
+
+    /// The counted bytes up to which the node accepts new keys.
+    pub fn key_bytes(self) -> u64 {
+        self.bytes - self.reserve_bytes()
+    }
+
+    /// The limit on the bytes that are queued for members.
+    pub fn queue_bytes(self) -> usize {
+        (self.bytes / 8).clamp(MIN_QUEUE_BYTES, QUEUE_BYTES as u64) as usize
+    }
+
+    /// The size at which the node commits its pending writes. Compaction can triple a batch.
+    pub fn batch_bytes(self) -> usize {
+        self.queue_bytes() / 8
+    }
+
+    /// The limit of the cache for gets, beside keys of `counted` bytes.
+    pub fn cache_bytes(self, counted: u64) -> u64 {
+        (self.key_bytes().saturating_sub(counted) / 2).min(MAX_CACHE_BYTES)
+    }
+
+    /// Returns the writes that fit beside keys of `counted` bytes. `before` is the previous result.
+    pub fn headroom(self, counted: u64, before: Headroom) -> Headroom {
+        let (keys, eighth) = (self.key_bytes(), self.reserve_bytes() / 8);
+        // A node that refuses new keys needs a margin to accept them again, because the measured
+        // budget varies a little.
+        let margin = if before == Headroom::AllWrites { 0 } else { eighth / 2 };
+        match counted.checked_sub(keys - margin) {
+            None => Headroom::AllWrites,
+            Some(beyond) if beyond < margin + eighth => Headroom::KnownKeys,
+            Some(beyond) if beyond < margin + 2 * eighth => Headroom::Deletes,
+            Some(_) => Headroom::NoWrites,
+        }
+    }
+}
+
+/// The writes for which a node has enough memory, from the most to the fewest.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Headroom {
+    #[default]
+    AllWrites,
+    KnownKeys,
+    Deletes,
+    NoWrites,
+}
+
+impl Headroom {
+    /// Whether the writes of `input` fit. `is_stored` says whether the node has a copy of a key.
+    pub fn allows(self, input: &Input, is_stored: impl Fn(&Key) -> bool) -> bool {
+        match self {
+            Headroom::AllWrites => true,
+            Headroom::KnownKeys => writes_only(input, is_stored),
+            Headroom::Deletes => only_deletes(input) && writes_only(input, is_stored),
+            Headroom::NoWrites => false,
+        }
+    }
+}
+
+/// Whether `input` is a request or a message whose keys all pass `test`.
+fn writes_only(input: &Input, test: impl Fn(&Key) -> bool) -> bool {
+    match input {
+        Input::Client { request, .. }
+        | Input::Peer { message: Message::AnyLayout(AnyLayout::Forward(request)), .. } => {
+            test(&request.key)
+        }
+        Input::Peer { message, .. } if !message.is_answer() => message.keys().all(test),
+        _ => false,
+    }
+}
+
+/// Whether the input only deletes data: it is a delete request, its replication, or a message that
+/// carries only tombstones.
+pub fn only_deletes(input: &Input) -> bool {
+    match input {
+        Input::Client { request, .. }
+        | Input::Peer { message: Message::AnyLayout(AnyLayout::Forward(request)), .. } => {
+            matches!(request.operation, Operation::Put { value: None, .. })
+        }
+        // Recognise a replicated delete by its own tombstone, too. The object may still hold
+        // concurrent values that the delete did not replace.
+        Input::Peer {
+            message: Message::SameLayout(SameLayout::Replicate { id, object, .. }),
+            ..
+        } => object.is_deleted() || object.siblings().any(|it| it.by == *id && it.value.is_none()),
+        Input::Peer { message, .. } if !message.is_answer() => {
+            message.objects().next().is_some() && message.objects().all(|(_, it)| it.is_deleted())
+        }
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Headroom::{AllWrites, Deletes, KnownKeys, NoWrites};
+    use super::*;
+
+    #[test]
+    fn the_reserve_is_a_quarter_within_its_limits() {
+        for (all, reserve) in [(64, 32), (128, 64), (512, 128), (1024, 256), (30_000, 256)] {
+            assert_eq!(Budget { bytes: all * MIB }.reserve_bytes(), reserve * MIB);
+        }
+    }
+
+    #[test]
+    fn the_cache_gives_way_first_and_deletes_last() {
+        let budget = Budget { bytes: 128 * MIB };
+        let states = [63, 64, 71, 72, 79, 80].map(|mib| budget.headroom(mib * MIB, AllWrites));
+        assert_eq!(states, [AllWrites, KnownKeys, KnownKeys, Deletes, Deletes, NoWrites]);
+        assert_eq!([0, 48, 64].map(|mib| budget.cache_bytes(mib * MIB) / MIB), [32, 8, 0]);
+        let states = [59, 60, 72].map(|mib| budget.headroom(mib * MIB, NoWrites));
+        assert_eq!(states, [AllWrites, KnownKeys, Deletes]);
+    }
+}
