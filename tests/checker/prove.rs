@@ -33,6 +33,17 @@ fn without_a_solver_it_says_how_to_install_one_and_still_writes_obligations() {
 }
 
 #[test]
+fn a_chain_of_arrows_needs_parentheses() {
+    let folder = tempfile::tempdir().unwrap();
+    for chain in ["p -> p -> p", "p -> p <-> p", "p <-> p -> p", "p <-> p <-> p"] {
+        fs::write(folder.path().join("mine.ivy"), format!("relation p invariant [i] {chain}"))
+            .unwrap();
+        let (code, said) = prove(folder.path(), None, &["mine.ivy"]);
+        assert!(code == 64 && said.contains("needs parentheses"), "{chain}: {said}");
+    }
+}
+
+#[test]
 #[cfg(unix)]
 fn the_premises_of_convergence_are_listed_as_assumed() {
     let (_, said) = with_fake_solver("converges", "echo sat", "echo unknown", "1m");
@@ -85,6 +96,7 @@ fn installed_z3_proves_nothing_from_a_contradiction_or_a_broken_axiom() {
         ("export action t = { assume [a] false; ensure false }", 1, "t.satisfiable fails"),
         ("axiom [a] p export action t = { require [b] ~p; ensure false }", 1, "t.satisfiable"),
         ("export action go = { assume [a] false; p := true }", 1, "go.satisfiable fails"),
+        ("export action go = { require [a] p; require [b] ~p; p := true }", 1, "go.satisfiable"),
         ("axiom [a] p export action go = { p := false }", 64, "an axiom reads it"),
         ("axiom [a] p after init { p := false }", 64, "an axiom reads it"),
         ("axiom [a] p export action go = { ensure p }", 0, "Proved: all 2"),

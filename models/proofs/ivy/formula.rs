@@ -140,24 +140,23 @@ impl<'p, 'a> VariableScope<'p, 'a> {
         Ok(())
     }
 
-    /// Parses a chain of `->` and `<->`. Ivy gives both one precedence, while most texts let `->`
-    /// bind more tightly. The two readings differ if `->` follows `<->`, so that needs parentheses.
+    /// Parses a formula with at most one `->` or `<->` outside parentheses.
     fn arrows(&mut self) -> Parsed<Expr> {
-        let (mut left, mut has_equivalence) = (self.binary(0)?, false);
-        loop {
-            let operator = if self.tokens.take("<->") {
-                has_equivalence = true;
-                Operator::Equal
-            } else if !self.tokens.take("->") {
-                return Ok(left);
-            } else if has_equivalence {
-                return Err(self.tokens.error("`->` after `<->` needs parentheses".into()));
-            } else {
-                Operator::Implies
-            };
-            let right = self.binary(0)?;
-            left = self.joined(operator, left, right)?;
+        let left = self.binary(0)?;
+        let Some(operator) = self.arrow() else { return Ok(left) };
+        let right = self.binary(0)?;
+        // Ivy groups a chain of arrows from the left, but most readers group it from the right.
+        if self.arrow().is_some() {
+            return Err(self.tokens.error("a chain of `->` or `<->` needs parentheses".into()));
         }
+        self.joined(operator, left, right)
+    }
+
+    fn arrow(&mut self) -> Option<Operator> {
+        if self.tokens.take("<->") {
+            return Some(Operator::Equal);
+        }
+        self.tokens.take("->").then_some(Operator::Implies)
     }
 
     fn joined(&mut self, operator: Operator, left: Expr, right: Expr) -> Parsed<Expr> {

@@ -13,7 +13,7 @@ mod tests;
 pub use obligations::Obligation;
 pub use solver::{Solver, SolverError};
 
-use crate::ivy::{Action, Claim, Model};
+use crate::ivy::{Claim, Model};
 use serde::Serialize;
 use solver::Answer;
 use std::sync::Mutex;
@@ -191,15 +191,13 @@ impl Model {
     }
 
     /// Checks that the model's assumptions are consistent, because a contradiction would prove any
-    /// theorem. It tests `init`, each theorem, and each action with an `assume` clause. Returns a
+    /// theorem. It tests `init`, each theorem and each action. Returns a
     /// failure for the first one whose guards the solver cannot satisfy together with the axioms.
     fn contradiction(
         &self,
         ask: impl Fn(String) -> Result<Answer, SolverError>,
     ) -> Result<Option<Failure>, SolverError> {
-        let assumes =
-            |it: &&Action| it.ensure.is_some() || it.guards.iter().any(|it| it.is_assumed);
-        let actions = self.actions.iter().filter(assumes).map(|it| (it.name.as_str(), it));
+        let actions = self.actions.iter().map(|action| (action.name.as_str(), action));
         for (name, action) in std::iter::once(("init", &self.init)).chain(actions) {
             let outcome = match ask(self.consistency(action))? {
                 Answer::Satisfiable(_) => continue,

@@ -186,7 +186,7 @@ impl Domain for Line {
             "gains" => |it, [layout, node, ..]| it.gains(layout, node).into(),
             "le" => |it, [v, w, ..]| (it.views.get(v).rank() <= it.views.get(w).rank()).into(),
             "next" => |it, [v, w, ..]| it.views.get(v).is_followed_by(it.views.get(w)).into(),
-            "from" => |it, [view, ..]| it.views.get(view).from,
+            "origin" => |it, [view, ..]| it.views.get(view).from,
             "to" => |it, [view, ..]| it.views.get(view).to,
             "read" => |it, [view, ..]| it.views.get(view).read(),
             "of_writers" | "of_readers" => |it, [quorum, ..]| it.quorums.get(quorum).0,
