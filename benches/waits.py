@@ -71,6 +71,16 @@ def history(bench: Bench, kind: str, operations: int) -> str:
     return bench.save("history.jsonl", "\n".join(map(json.dumps, events)))
 
 
+def cart_history(bench: Bench, operations: int) -> str:
+    """Saves a correct history of a set, whose clients add an element, read the set, and remove the element."""
+    events: list[dict[str, object]] = []
+    for number in range(operations // 3):
+        for verb, asked, answered in [("add", number, number), ("read", None, [number]), ("remove", number, number)]:
+            call = {"process": bench.draw.randrange(5), "f": verb}
+            events += [{**call, "type": "invoke", "value": asked}, {**call, "type": "ok", "value": answered}]
+    return bench.save("history.jsonl", "\n".join(map(json.dumps, events)))
+
+
 def scenarios(bench: Bench, count: int) -> str:
     for number in range(count):
         fault = bench.draw.choice(["crashes", "drops", "timeouts"])
@@ -101,6 +111,7 @@ JOBS: dict[str, Callable[[Bench, int], str]] = {
     "simulate: clients": lambda bench, scale: f"simulate {simulation(bench, f'clients = {5 * scale}, keys = {50 * scale}')} --runs 1",
     "audit: register": lambda bench, scale: f"audit --initial nil --history {history(bench, 'register', 10_000 * scale)}",
     "audit: set": lambda bench, scale: f"audit --history {history(bench, 'set', 10_000 * scale)}",
+    "audit: set with removes": lambda bench, scale: f"audit --history {cart_history(bench, 10_000 * scale)}",
     "audit: counter": lambda bench, scale: f"audit --initial 0 --history {history(bench, 'counter', 10_000 * scale)}",
     "pbs: trials": lambda _, scale: f"pbs --distribution lnkd-disk --n 3 --r 1 --w 1 --samples {500_000 * scale}",
     "pbs: delays": lambda bench, scale: f"pbs --distribution {delays(bench, 100_000 * scale)} --n 3 --r 1 --w 1 --samples 1000",
@@ -138,6 +149,8 @@ def costs(bench: Bench, scale: int, verbs: list[str]) -> dict[str, tuple[float, 
         bench.save("keys.jsonl", "\n".join(lines) + "\n")
         with cluster(bench):
             measured |= {f"{command.split()[0]}: keys": bench.cost(command) for command in OF_A_CLUSTER}
+            repeats = (json.dumps({"key": f"again-{number // 4}", "values": [str(bench.draw.randrange(3))]}) for number in range(10_000 * scale))
+            measured["import: repeated keys"] = bench.cost("import " + bench.save("repeats.jsonl", "\n".join(repeats) + "\n"))
     return measured
 
 

@@ -131,6 +131,23 @@ fn a_plain_line_is_a_new_write_unless_its_key_has_the_value() {
 }
 
 #[test]
+fn the_lines_of_one_key_apply_in_order_and_cost_one_write() {
+    let cluster = Cluster::start(1, 1, 1, 1);
+    cluster.succeeds("put old gone");
+    let backup = export(&cluster);
+    replace(&cluster, "old", None);
+    let commits = cluster.counter(0, "commits");
+    let line = |key: &str, value: &str| format!("{{\"key\":\"{key}\",\"values\":[{value}]}}\n");
+    let mut text =
+        ["null", "\"a\"", "null", "\"b\"", "\"a\""].map(|value| line("new", value)).concat();
+    text += &format!("{}\n", backup.lines().find(|line| line.contains("gone")).unwrap());
+    text += &line("old", "\"c\"").repeat(200);
+    assert!(import(&cluster, 0, &text).contains("no effect on 202 of them"));
+    assert_eq!([cluster.values(0, "new"), cluster.values(0, "old")], [&["a", "b"][..], &["c"]]);
+    assert!(cluster.counter(0, "commits") <= commits + 2);
+}
+
+#[test]
 fn an_object_larger_than_any_put_moves() {
     let cluster = Cluster::start(1, 1, 1, 1);
     let line = |values: &[String]| format!("{{\"key\":\"k\",\"values\":{values:?}}}");

@@ -20,7 +20,18 @@ pub(super) struct Set {
     /// The unanswered writes, keyed by their start time. Each has its element, `true` for an add or
     /// `false` for a remove, and its line in the history.
     open: BTreeMap<u64, (Name, bool, u64)>,
-    sessions: BTreeMap<Name, BTreeMap<Name, Known>>,
+    sessions: BTreeMap<Name, Session>,
+    /// The elements with an acknowledged add that no remove can follow. A read need not look at an
+    /// element that it does not return, unless the element is here, or its session watches it.
+    expected: BTreeSet<Name>,
+}
+
+#[derive(Debug, Default)]
+struct Session {
+    known: BTreeMap<Name, Known>,
+    /// The elements of which the session may have read something newer than each acknowledged remove.
+    /// For any other element, a read that lacks it is monotonic, and tells the session nothing new.
+    watched: BTreeSet<Name>,
 }
 
 #[derive(Debug)]
@@ -93,6 +104,17 @@ impl Element {
         Element { adds: Writes::default(), removes, failed: None }
     }
 
+    /// Whether an acknowledged remove was open at `moment`.
+    fn was_being_removed(&self, moment: u64) -> bool {
+        let oldest = &self.removes.oldest;
+        let first = oldest.get(oldest.partition_point(|remove| remove.acknowledged < moment));
+        first.is_some_and(|remove| remove.called <= moment)
+    }
+
+    fn is_expected(&self) -> bool {
+        self.adds.youngest.last().is_some_and(|add| self.removes.surviving(add.called).is_none())
+    }
+
     fn writes(&mut self, is_add: bool) -> &mut Writes {
         if is_add { &mut self.adds } else { &mut self.removes }
     }
@@ -111,6 +133,7 @@ impl Set {
         let element = self.elements.entry(name.clone()).or_insert_with(Element::new);
         element.writes(is_add).unanswered.insert(now);
         self.open.insert(now, (name.clone(), is_add, line));
+        self.update_expected(name);
     }
 
     pub(super) fn acknowledge(&mut self, called: u64, now: u64, client: &Name) {
@@ -119,15 +142,24 @@ impl Set {
         if let Some(element) = self.elements.get_mut(&name) {
             element.writes(is_add).acknowledge(write);
         }
+        self.update_expected(&name);
         let session = self.sessions.entry(client.clone()).or_default();
-        session.entry(name).or_default().own = Some((write, is_add));
+        session.known.entry(name).or_default().own = Some((write, is_add));
     }
 
     pub(super) fn refuse(&mut self, called: u64, line: u64) {
-        if let Some((name, true, call)) = self.close(called)
-            && let Some(element) = self.elements.get_mut(&name)
-        {
+        let Some((name, is_add, call)) = self.close(called) else { return };
+        if is_add && let Some(element) = self.elements.get_mut(&name) {
             element.failed = Some((call, line));
+        }
+        self.update_expected(&name);
+    }
+
+    fn update_expected(&mut self, name: &Name) {
+        if self.elements.get(name).is_some_and(Element::is_expected) {
+            self.expected.insert(name.clone());
+        } else {
+            self.expected.remove(name);
         }
     }
 
@@ -162,9 +194,15 @@ impl Set {
         let session = self.sessions.entry(read.client.clone()).or_default();
         // For each property, count the elements that the read lacks although it must have them.
         let mut missed = BTreeMap::new();
-        for (name, element) in &self.elements {
-            let (known, earlier) = (session.entry(name.clone()).or_default(), wrong.len());
+        let watched = core::mem::take(&mut session.watched);
+        let names = present.iter().copied().chain(&self.expected).chain(&watched);
+        for name in BTreeSet::from_iter(names) {
+            let element = &self.elements[name];
+            let (known, earlier) = (session.known.entry(name.clone()).or_default(), wrong.len());
             check(name, element, present.contains(name), read, known, &mut wrong);
+            if !element.was_being_removed(known.seen) {
+                session.watched.insert(name.clone());
+            }
             for (property, _) in wrong[earlier..].iter().filter(|_| !present.contains(name)) {
                 *missed.entry(*property).or_insert(0) += 1;
             }

@@ -3,6 +3,7 @@
 //!
 //! Each `step` processes one page, so that the caller can show progress and stop.
 
+pub(crate) mod draft;
 mod line;
 mod reader;
 pub(crate) mod reconcile;

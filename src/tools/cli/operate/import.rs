@@ -3,7 +3,8 @@
 use super::bulk::progress;
 use super::connect::Contact;
 use super::{fail, say, tell};
-use crate::export::reconcile::{Content, Decision, Mode, Present};
+use crate::export::draft::{Draft, LineEffect};
+use crate::export::reconcile::{Content, Mode, Present};
 use crate::export::{Bytes, Import};
 use crate::is_interrupted;
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
@@ -14,7 +15,7 @@ use dynamo_protocol::versions::Versioning;
 use dynamo_protocol::words::escaped;
 use dynamo_udp::client::{Bulk, Client, ClientError, Key, Read};
 use serde_json::json;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
@@ -29,10 +30,11 @@ const MAX_NAMED: usize = 1_000;
 
 /// Merge the keys of an export into a cluster, to move or load data.
 ///
-/// An import merges and can be repeated. It does not undo a later write or delete, and counts the
-/// keys on which it had no effect. All nodes must be up. If the cluster uses secrets, the import
+/// An import merges, and counts the keys on which it had no effect. A line of an export does not undo
+/// a later write, nor a delete whose tombstone is still there. All nodes must be up. If the cluster uses secrets, the import
 /// needs the members' secrets file. Other programs can create the file to import, with one line
-/// {"key":"k","values":["v"]} for each key. Such a line adds the values that the key lacks.
+/// {"key":"k","values":["v"]} for each key. Such a line adds the values that the key lacks,
+/// also those that were deleted or replaced.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 done, 1 a node refuses or does not answer, 64 bad usage or input.
@@ -157,43 +159,50 @@ impl Loader {
     /// Loads `lines` in their order. A line sees the effect of an earlier line with the same key.
     fn load(&mut self, lines: Vec<(Key, Content)>) -> Result<()> {
         ensure!(!is_interrupted(), "interrupted");
-        let (mut distinct, mut keys) = (Vec::new(), BTreeSet::new());
+        let (count, mut waiting) = (lines.len(), BTreeMap::<Key, VecDeque<Content>>::new());
         for (key, content) in lines {
-            if !keys.insert(key.clone()) {
-                self.load_distinct(std::mem::take(&mut distinct))?;
-                keys = BTreeSet::from([key.clone()]);
-            }
-            distinct.push((key, content));
+            waiting.entry(key).or_default().push_back(content);
         }
-        self.load_distinct(distinct)
+        while !waiting.is_empty() {
+            self.load_round(&mut waiting)?;
+            waiting.retain(|_, lines| !lines.is_empty());
+        }
+        self.keys += count as u64;
+        Ok(())
     }
 
-    fn load_distinct(&mut self, lines: Vec<(Key, Content)>) -> Result<()> {
-        let (keys, contents): (Vec<Key>, Vec<Content>) = lines.into_iter().unzip();
-        let (mut contents, mut objects) = (contents.into_iter(), Vec::new());
+    /// Reads each key once, applies its `waiting` lines in memory, and sends one object for it. Lines
+    /// stay waiting only if their key must be read again first.
+    fn load_round(&mut self, waiting: &mut BTreeMap<Key, VecDeque<Content>>) -> Result<()> {
+        let (keys, mut objects) = (Vec::from_iter(waiting.keys().cloned()), Vec::new());
+        let mut all_lines = waiting.values_mut();
         for some in keys.chunks(GETS_AT_ONCE) {
-            for ((key, read), content) in
-                some.iter().zip(self.reader.get_all(some)?).zip(&mut contents)
-            {
-                let now = self.present(key, read)?;
-                match self.mode.decide(content, &now, self.versioning) {
-                    Decision::Write(object) => objects.push((key.clone(), object)),
-                    Decision::Unchanged(object) => {
-                        self.unchanged += 1;
-                        objects.extend(object.map(|object| (key.clone(), object)));
-                    }
-                    Decision::Newer => {
-                        self.newer += 1;
-                        if self.named.len() < MAX_NAMED {
-                            self.named.push(key.clone());
-                        }
-                    }
+            let reads = self.reader.get_all(some)?;
+            for ((key, read), lines) in some.iter().zip(reads).zip(&mut all_lines) {
+                let mut draft = Draft::new(self.present(key, read)?, self.versioning);
+                while draft.is_known()
+                    && let Some(line) = lines.pop_front()
+                {
+                    let effect = draft.apply(self.mode, line);
+                    self.count(key, effect);
+                }
+                objects.extend(draft.into_object().map(|object| (key.clone(), object)));
+            }
+        }
+        Ok(self.cluster.import(&objects)?)
+    }
+
+    fn count(&mut self, key: &Key, effect: LineEffect) {
+        match effect {
+            LineEffect::Written => {}
+            LineEffect::Unchanged => self.unchanged += 1,
+            LineEffect::Newer => {
+                self.newer += 1;
+                if self.named.len() < MAX_NAMED {
+                    self.named.push(key.clone());
                 }
             }
         }
-        self.cluster.import(&objects)?;
-        self.keys += keys.len() as u64;
-        Ok(())
     }
 
     /// Returns the values and the context that `read`, one get of a batch, has found for `key`. If
