@@ -149,6 +149,19 @@ pub struct Phase {
 }
 
 impl Phase {
+    /// What the clients of each zone saw. `names` is `load.zones`, which may repeat a zone to give it
+    /// more clients.
+    pub fn by_zone<'a>(&self, names: &'a [String]) -> Vec<(&'a str, Seen)> {
+        let mut zones: Vec<(&str, Seen)> = Vec::new();
+        for (name, seen) in names.iter().zip(&self.zones) {
+            match zones.iter_mut().find(|(known, _)| known == name) {
+                Some((_, sum)) => sum.add(seen),
+                None => zones.push((name, seen.clone())),
+            }
+        }
+        zones
+    }
+
     /// What all clients together saw.
     pub fn total(&self) -> Seen {
         let mut total = Seen::default();

@@ -16,6 +16,15 @@ fn outage(quorum: &str, load: &str, fault: &str) -> Outcome {
     Simulation::parse(&text).unwrap().run(0).unwrap()
 }
 
+#[test]
+fn the_figures_of_a_repeated_zone_add_up() {
+    let served = |failed| dynamo_simulator::Served { failed, ..Default::default() };
+    let seen = |failed| dynamo_simulator::Seen { gets: served(failed), ..Default::default() };
+    let phase = dynamo_simulator::Phase { zones: [1, 2, 4].map(seen).into(), ..Default::default() };
+    let names = ["east", "west", "east"].map(String::from);
+    assert_eq!(phase.by_zone(&names), [("east", seen(5)), ("west", seen(2))]);
+}
+
 const IN_ZONES: &str = "zones = ['a', 'b', 'c']\ncontact = 'zone'";
 
 #[test]

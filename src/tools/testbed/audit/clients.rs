@@ -100,6 +100,11 @@ impl ClientVerdicts {
         Some(incident(self.cluster, property, &operations, &self.faults))
     }
 
+    /// Whether the audit had to stop judging the answers, or could judge none of them.
+    pub fn is_partial(&self) -> bool {
+        self.end.is_some() || (self.judged == 0 && self.answers > 0)
+    }
+
     /// Returns the properties that the history violates.
     pub fn broken(&self) -> impl Iterator<Item = Property> {
         let broken = self.findings.iter().filter(|it| it.verdict == Verdict::Refuted);

@@ -68,7 +68,8 @@ pub(super) fn run(args: &AuditArgs) -> Result<ExitCode> {
             None => say("No answer to a client breaks a promise: there is nothing to minimise.\n")?,
         }
     }
-    Ok(judged(audit.is_wrong(), !audit.nodes.iter().any(NodeVerdict::is_partial)))
+    let is_partial = audit.nodes.iter().any(NodeVerdict::is_partial) || audit.clients.is_partial();
+    Ok(judged(audit.is_wrong(), !is_partial))
 }
 
 /// Re-executes all nodes whose journals are in `folder`. Returns whether all nodes behaved like the
@@ -107,6 +108,9 @@ fn as_text(audit: &Audit, coverage: Option<&Coverage>) -> String {
     }
     let first = match (wrong.is_empty(), verdicts.iter().any(NodeVerdict::is_partial)) {
         (false, _) => format!("Differs: {}.", wrong.join("; ")),
+        (true, false) if clients.is_partial() => format!(
+            "Inconclusive: the core does the same in all {inputs} inputs, but answers to clients could not be judged."
+        ),
         (true, false) => format!("Conforms: the core does the same in all {inputs} inputs."),
         (true, true) => format!(
             "Inconclusive: the core does the same in {inputs} inputs, and others could not be judged."

@@ -16,7 +16,7 @@ pub(super) fn tables(sum: &Sum) -> String {
     for (index, phase) in sum.outcome.service.phases.iter().enumerate() {
         let mut groups = vec![(heading(sum, index), phase.total())];
         if !phase.faults.is_empty() {
-            let zones = sum.setup.load.zones.iter().zip(phase.zones.clone());
+            let zones = phase.by_zone(&sum.setup.load.zones).into_iter();
             groups.extend(zones.map(|(zone, seen)| (format!("  clients in {zone}"), seen)));
         }
         for (name, seen) in groups {
@@ -82,8 +82,8 @@ pub(super) fn json(sum: &Sum) -> Vec<Value> {
         figures["from-ms"] = phase.from_ms.into();
         figures["to-ms"] = phase.to_ms.into();
         figures["faults"] = phase.faults.clone().into();
-        for (zone, seen) in sum.setup.load.zones.iter().zip(&phase.zones) {
-            figures["zones"][zone] = seen_json(seen);
+        for (zone, seen) in phase.by_zone(&sum.setup.load.zones) {
+            figures["zones"][zone] = seen_json(&seen);
         }
         phases.push(figures);
     }
