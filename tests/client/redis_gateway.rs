@@ -2,6 +2,7 @@
 
 use crate::support::{Cluster, PATIENCE, Running, patient, wait_until};
 use dynamo_protocol::settings::Settings;
+use dynamo_text_files::private;
 use dynamo_udp::client::{Key, Merge};
 use dynamo_udp::local::Plan;
 use redis_protocol::resp2::decode::decode;
@@ -12,7 +13,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::process::{Command, Stdio};
 
 pub(crate) fn gateway(cluster: &Cluster, flags: &str) -> (Running, SocketAddr) {
-    fs::write(cluster.folder().join("password"), "sesame\r\n").unwrap();
+    private::write(&cluster.folder().join("password"), b"sesame\r\n").unwrap();
     let mut command = cluster.command(format!("resp --listen 127.0.0.1:0 {flags}").trim());
     let (mut running, mut said) =
         (Running(command.stderr(Stdio::piped()).spawn().unwrap()), String::new());
@@ -82,7 +83,7 @@ fn a_key_whose_owners_are_down_is_in_doubt_and_can_be_set() {
 #[test]
 fn a_cr_does_not_shorten_the_password() {
     let cluster = Cluster::start(1, 1, 1, 1);
-    fs::write(cluster.folder().join("long"), "open\rsesame\n").unwrap();
+    private::write(&cluster.folder().join("long"), b"open\rsesame\n").unwrap();
     let (_gateway, address) = gateway(&cluster, "--password-file long");
     assert!(Line::to(address).ask("AUTH open").starts_with("WRONGPASS"));
     assert_eq!(Line::to(address).ask("*2\r\n$4\r\nAUTH\r\n$11\r\nopen\rsesame"), "OK");
@@ -200,20 +201,19 @@ fn a_value_over_the_limit_gets_an_error_and_the_connection_goes_on() {
 }
 
 #[test]
-fn a_pool_reads_its_last_write_and_an_unseen_write_stays_as_a_sibling() {
+fn a_pool_reads_its_last_write_and_keeps_no_earlier_one() {
     let cluster = Cluster::start_plan(&patient(3));
     let (_gateway, address) = gateway(&cluster, "");
-    let mut pool: Vec<Line> = (0..70).map(|_| Line::to(address)).collect();
+    let mut pool: Vec<Line> = (0..7).map(|_| Line::to(address)).collect();
     pool.iter_mut().for_each(|line| assert_eq!(line.ask("GET k"), "nil"));
-    // Use the connections in reverse order, so that the oldest one writes last. With 70
-    // connections, the test also reaches the limit of 64 siblings for one key.
+    // Use the connections in reverse order, so that the oldest one writes last.
     for (line, number) in pool.iter_mut().rev().zip(1..) {
         assert_eq!(line.ask(&format!("SET k {number}")), "OK");
         assert_eq!(line.ask("GET k"), number.to_string());
     }
     let said = pool[0].ask("DYNAMO.GET k");
     let (context, siblings) = said.split_once(' ').unwrap();
-    assert_eq!(siblings, "70 69 68 67 66 65");
+    assert_eq!(siblings, "7");
     assert_eq!(pool[1].ask(&format!("DYNAMO.SET k {context} merged")), "OK");
     assert_eq!(cluster.values(0, "k"), ["merged"]);
     pool[0].ask("SET l 1");

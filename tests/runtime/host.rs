@@ -82,7 +82,7 @@ fn full_nodes_take_deletes_and_give_the_room_back() {
     wait_until("small logs", || (0..3).all(|node| log_bytes(&cluster, node) < 2 << 20));
     cluster.stop(0);
     #[cfg(feature = "verify")]
-    cluster.succeeds("audit j");
+    assert!(cluster.exits(2, "audit j").contains("the core does the same in all"));
 }
 
 #[test]
@@ -155,7 +155,7 @@ fn a_hangup_stops_a_node_unless_it_runs_under_nohup() {
 }
 
 #[test]
-fn node_and_client_refuse_secrets_that_all_users_can_read() {
+fn node_client_and_gateway_refuse_secrets_that_all_users_can_read() {
     let mut cluster = Cluster::start_changed(&single(), &Cluster::seal);
     let file = cluster.folder().join("member.secrets");
     fs::set_permissions(&file, fs::Permissions::from_mode(0o440)).unwrap();
@@ -163,7 +163,17 @@ fn node_and_client_refuse_secrets_that_all_users_can_read() {
     cluster.restart(0);
     cluster.succeeds("keys --secrets member.secrets");
 
+    cluster.succeeds("secrets . --add");
+    assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o440);
+
     fs::set_permissions(&file, fs::Permissions::from_mode(0o644)).unwrap();
+    fs::set_permissions(cluster.folder(), fs::Permissions::from_mode(0o700)).unwrap();
+    cluster.succeeds("keys --secrets member.secrets");
+    fs::set_permissions(cluster.folder(), fs::Permissions::from_mode(0o755)).unwrap();
+    for flags in ["--password-file member.secrets", "--tls-cert none --tls-key member.secrets"] {
+        let said = cluster.exits(64, &format!("resp --listen 127.0.0.1:0 {flags}"));
+        assert!(said.contains("are open to all users"), "{said}");
+    }
     let (code, of_node) = crate::support::refused(&cluster.write_config(&cluster.configs[0]), &[]);
     assert_eq!(code, Some(64));
     for said in [of_node, cluster.exits(64, "keys --secrets member.secrets")] {

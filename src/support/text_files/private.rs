@@ -5,7 +5,7 @@ use anyhow::Result;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};
 #[cfg(unix)]
-use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
 use std::path::Path;
 
 /// Opens or creates a file as `options` say, for its owner only. Every file that holds keys or
@@ -29,26 +29,37 @@ pub fn write(path: &Path, content: &[u8]) -> io::Result<()> {
     open(path, File::options().write(true).create(true).truncate(true))?.write_all(content)
 }
 
-/// Replaces `path` atomically and durably, so that a crash or a full disk leaves its old content.
+/// Replaces `path` atomically and durably, so that a crash or a full disk leaves its old content. A
+/// new file is for its owner only. An existing one keeps its owner, its group and its mode.
 pub fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
     let folder = path.parent().filter(|folder| *folder != Path::new("")).unwrap_or(Path::new("."));
     let mut fresh = tempfile::NamedTempFile::new_in(folder)?;
+    #[cfg(unix)]
+    if let Ok(old) = std::fs::metadata(path) {
+        // Only root can give a file away. Another user keeps at least the group.
+        fchown(&fresh, Some(old.uid()), Some(old.gid()))
+            .or_else(|_| fchown(&fresh, None, Some(old.gid())))?;
+        fresh.as_file().set_permissions(old.permissions())?;
+    }
     fresh.write_all(content)?;
     fresh.as_file().sync_all()?;
     fresh.persist(path)?;
     if cfg!(unix) { File::open(folder)?.sync_all() } else { Ok(()) }
 }
 
-/// Fails if every user of this machine may read or change the secrets in `file`. The file's group
-/// may have access, because containers receive their secrets that way.
+/// Fails if every user of this machine may read or change `file`, which holds secrets, a password or
+/// a private key. A folder that keeps the other users out is enough. The file's group may have access,
+/// because containers receive their secrets that way.
 pub fn check_secrets(file: &Path) -> Result<()> {
     #[cfg(unix)]
-    if std::fs::metadata(file)
-        .is_ok_and(|found| found.is_file() && found.permissions().mode() & 0o006 != 0)
-    {
-        let name = file.display();
-        anyhow::bail!(
-            "the secrets in {name} are open to all users; use `chmod o-rw {}`",
+    if let Ok(real) = file.canonicalize() {
+        let allows =
+            |path: &Path, bits| path.metadata().is_ok_and(|found| found.mode() & bits != 0);
+        let is_reachable = real.ancestors().skip(1).all(|folder| allows(folder, 0o001));
+        anyhow::ensure!(
+            !(real.is_file() && allows(&real, 0o006) && is_reachable),
+            "the secrets in {} are open to all users; use `chmod o-rw {}`",
+            file.display(),
             crate::quoted(file)
         );
     }

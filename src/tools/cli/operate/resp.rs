@@ -4,6 +4,7 @@ use super::connect::{Contact, NOBODY, milliseconds};
 use super::{allow_many_clients, fail, tell};
 use anyhow::{Context as _, Result, ensure};
 use dynamo_redis_gateway::Settings;
+use dynamo_text_files::private::check_secrets;
 use dynamo_udp::client::names::Host;
 use std::net::TcpListener;
 use std::num::NonZeroUsize;
@@ -61,6 +62,7 @@ pub(crate) fn run(args: RespArgs) -> Result<ExitCode> {
     };
     let RespArgs { patience, contact: Contact { nodes: hosts, timeout, sealing, wanted }, .. } =
         args;
+    args.tls_key.as_deref().map(check_secrets).transpose()?;
     let (password, tls) =
         (args.password_file.map(password).transpose()?, args.tls_cert.zip(args.tls_key));
     ensure!(
@@ -95,6 +97,7 @@ pub(crate) fn run(args: RespArgs) -> Result<ExitCode> {
 }
 
 fn password(file: PathBuf) -> Result<String> {
+    check_secrets(&file)?;
     let text = dynamo_text_files::read(&file, dynamo_text_files::MAX_BYTES)?;
     let first = text.lines().next().map(str::trim).filter(|line| !line.is_empty());
     first

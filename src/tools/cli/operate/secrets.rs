@@ -38,6 +38,7 @@ pub(crate) fn run(args: SecretsArgs) -> Result<ExitCode> {
             "{} exists; rotate with --add, or name another folder",
             file.display()
         );
+        dynamo_text_files::private::check_secrets(file)?;
     }
     let old = rotates.then(|| Secrets::read(&member)).transpose()?;
     let lines = |role| {
@@ -66,7 +67,7 @@ pub(crate) fn run(args: SecretsArgs) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Replaces `file` atomically with `text`. Only the file's owner can read the new file.
+/// Replaces `file` atomically with `text`, and creates its folder if needed.
 fn replace(folder: &Path, file: &Path, text: &str) -> std::io::Result<()> {
     std::fs::create_dir_all(folder)?;
     dynamo_text_files::private::replace(file, text.as_bytes())
