@@ -23,6 +23,8 @@ pub struct Notes {
     pub failures: BTreeMap<usize, Failure>,
     /// The puts that were refused, so that their clients were told that they have no effect.
     pub refused: Puts,
+    /// The deletes that succeeded without a write, because their get had found nothing.
+    pub needless: Puts,
     /// The gets that returned a value which no client has written. Recorded only while searching
     /// for a run with a given outcome.
     pub invented: BTreeSet<usize>,
@@ -44,6 +46,17 @@ impl Ghost {
     #[inline]
     pub fn refused(&self) -> Puts {
         self.notes().map_or(Puts::default(), |it| it.refused)
+    }
+
+    /// The writes whose clients were told of a success.
+    pub fn succeeded(&self) -> Puts {
+        self.notes().map_or(self.acknowledged, |notes| notes.needless.with(self.acknowledged))
+    }
+
+    /// Records that `delete` has succeeded without a write.
+    pub fn note_needless(&mut self, delete: usize) {
+        let notes = self.notes_mut();
+        notes.needless = notes.needless.with(Puts::one(delete));
     }
 
     pub fn notes_mut(&mut self) -> &mut Notes {

@@ -13,25 +13,33 @@ impl Put {
 
 impl Client {
     /// Like [`Client::put_all_while`], but first gets the key of each delete that has no context,
-    /// and gives the delete the context of that get. If the get fails, that delete is not sent.
+    /// and gives the delete the context of that get. That delete is not sent if the get fails, or
+    /// leaves nothing to delete.
     pub(super) fn read_and_put_all(
         &mut self,
         puts: &[&Put],
         is_wanted: &dyn Fn() -> bool,
     ) -> Vec<Outcome> {
-        let (mut ready, mut failed) = (Vec::new(), Vec::new());
+        let (mut ready, mut unsent) = (Vec::new(), Vec::new());
         for (index, &put) in puts.iter().enumerate() {
             if !put.is_unread_delete() {
                 ready.push(put.clone());
                 continue;
             }
-            match context_of(self.get(&put.key)) {
+            let read = self.get(&put.key);
+            if let Ok(read @ Read::NotFound { replicas, .. }) = &read
+                && read.leaves_nothing_to_delete()
+            {
+                unsent.push((index, (self.last, Ok(replicas.clone()))));
+                continue;
+            }
+            match context_of(read) {
                 Ok(context) => ready.push(Put { context: Some(context), ..put.clone() }),
-                Err(error) => failed.push((index, (self.last, Err(error)))),
+                Err(error) => unsent.push((index, (self.last, Err(error)))),
             }
         }
         let mut outcomes = self.put_all_while(&Vec::from_iter(&ready), is_wanted);
-        for (index, outcome) in failed {
+        for (index, outcome) in unsent {
             outcomes.insert(index, outcome);
         }
         outcomes

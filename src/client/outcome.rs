@@ -1,8 +1,9 @@
 //! Results of requests, as the client library returns them.
 
-use dynamo_protocol::ids::RequestId;
+use dynamo_protocol::ids::{RequestId, Value};
 use dynamo_protocol::message::{Answer, Refusal, Replicas};
 use dynamo_protocol::versions::{Context, Written};
+use std::collections::BTreeSet;
 
 /// The result of a get.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,6 +55,29 @@ impl Read {
     pub fn misses_owners(&self) -> bool {
         matches!(self, Read::Found { replicas, .. } | Read::NotFound { replicas, .. } if replicas.are_fallbacks())
     }
+
+    /// Returns the values that the key holds; see [`values_among`].
+    pub fn values(&self) -> Vec<&Value> {
+        match self {
+            Read::Found { siblings, .. } => values_among(siblings),
+            _ => Vec::new(),
+        }
+    }
+
+    /// Whether a delete that begins with this read writes nothing. That is so if the key has dotted
+    /// versions, and neither a value nor a tombstone.
+    pub fn leaves_nothing_to_delete(&self) -> bool {
+        let Read::NotFound { deletes, context, replicas } = self.clone() else { return false };
+        Answer::NotFound { deletes, context, replicas }.leaves_nothing_to_delete()
+    }
+}
+
+/// Returns the values that a key with these `siblings` holds, in the order of their request ids. More
+/// than one value is a conflict. A tombstone is no value, and hides none. A put that was applied
+/// twice counts once.
+pub fn values_among<'a>(siblings: impl IntoIterator<Item = &'a Written>) -> Vec<&'a Value> {
+    let distinct = BTreeSet::from_iter(siblings);
+    distinct.into_iter().filter_map(|written| written.value.as_ref()).collect()
 }
 
 /// The error of any request except a put. Puts have their own error type.

@@ -1,7 +1,7 @@
 //! Implements the [`Store`] trait with a client of a real cluster, so that application code that
 //! was model-checked also runs against real nodes.
 
-use super::{Client, Context, Failed, Key, PutError, Read, Store, Value};
+use super::{Client, Context, Failed, Key, PutError, Read, Store, Value, values_among};
 use dynamo_protocol::message::Replicas;
 use dynamo_protocol::versions::Written;
 use std::collections::{BTreeMap, BTreeSet};
@@ -69,7 +69,7 @@ impl Store for ClientStore<'_> {
         };
         // Fail before storing the context if a value is not text. With this context, the next put
         // would overwrite a value that the application has never seen.
-        let values = texts(siblings).ok_or_else(|| self.fail(Failed::NotText, Failed::NotText))?;
+        let values = texts(&siblings).ok_or_else(|| self.fail(Failed::NotText, Failed::NotText))?;
         self.contexts.insert(key.into(), context);
         self.just_read.insert(key.into());
         Ok(values)
@@ -93,15 +93,11 @@ impl Store for ClientStore<'_> {
     }
 }
 
-/// Returns the values of `siblings` as sorted strings, or `None` if one is not UTF-8. If one put
-/// was applied twice and so created two versions, its value appears only once, as in the model
-/// checker.
-fn texts(mut siblings: Vec<Written>) -> Option<Vec<String>> {
-    siblings.sort();
-    siblings.dedup();
+/// Returns the values of `siblings` as sorted strings, or `None` if one is not UTF-8.
+fn texts(siblings: &[Written]) -> Option<Vec<String>> {
     let mut values = Vec::new();
-    for Value(bytes) in siblings.into_iter().filter_map(|sibling| sibling.value) {
-        values.push(String::from_utf8(bytes).ok()?);
+    for Value(bytes) in values_among(siblings) {
+        values.push(String::from_utf8(bytes.clone()).ok()?);
     }
     values.sort();
     Some(values)

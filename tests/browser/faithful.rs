@@ -32,6 +32,95 @@ pub(crate) fn replaced_server() {
     page.wait(&shows("#note", "of another scenario"));
 }
 
+/// An old tab meets another server through each of its ways to ask.
+pub(crate) fn old_tab() {
+    let _shared = crate::MACHINE.read();
+    let mut page = Page::blank(WINDOW);
+    for ask in ["document.querySelector('#what-if').click()", "dispatchEvent(new Event('focus'))"] {
+        let refuted = Explorer::start(LOST_WRITE, "actor");
+        refuted.show(&mut page, &refuted.link);
+        page.value("location.hash = '#/steps/0/0'");
+        page.wait("app.selectedStep().path === '/0/0'");
+        let port = refuted.port();
+        drop(refuted);
+        let holding = Explorer::start_at(port, "two-writers", "actor");
+        page.value(&format!("setTimeout(() => {ask})"));
+        page.wait(&shows("#note", "The server has changed"));
+        assert_eq!(page.value(&shows("#ahead", "holds from here")), false);
+
+        page.value("setTimeout(() => history.back())");
+        page.wait("history.state !== undefined && location.search === `?${dynamo.identity}`");
+        page.value("location.hash = '#/steps/0/0/0'");
+        page.wait("window.app?.selectedStep().path === '/0/0/0'");
+        page.value("window.isOld = true; setTimeout(() => location.reload())");
+        page.wait("!window.isOld && window.app?.selectedStep().path === '/0/0/0'");
+        assert!(holding.link.contains(&page.text("location.search")));
+    }
+}
+
+pub(crate) fn merges() {
+    let _shared = crate::MACHINE.read();
+    let served = Served::start();
+    let mut page = Page::open(&served.address, WINDOW);
+    page.go_to(&format!("{}#cluster?nodes=3&n=3&r=2&w=2", served.address));
+    page.settle();
+    page.click("button", "Start the cluster");
+    page.wait("document.querySelectorAll('#nodes .vertex').length === 3");
+    page.fill("speed", "1000");
+    page.fill("node", "1");
+    for value in ["a".repeat(120), "b".repeat(120)] {
+        send(&mut page, "put", &value, &format!("{value} at n1 → stored"));
+    }
+    send(&mut page, "get", "", "a and b");
+    page.click("#replies button", "Replace both");
+    page.wait(&shows(".notice", "too long"));
+
+    page.click("[data-node='0']", "");
+    page.click("#details button", "Cut it off");
+    page.wait(&shows("#details", "is cut off"));
+    page.value("{ one('#replies input').value = 'c'; const merge = one('#replies button'); merge.click(); merge.click(); }");
+    page.wait(&shows("#replies p", "put cart = c at n1 → stored"));
+    send(&mut page, "get", "", "get cart at n1 → c");
+    page.wait(&shows("#load", "5 requests finished"));
+    let saved = page.text(
+        "engine.ask(one('#load a').dataset.save).then((answer) => parsed(answer).querySelector('.file').textContent)",
+    );
+    // The durations are simulated, and far below the time between two polls at this speed.
+    for row in saved.lines().skip(1) {
+        assert!(row.split(',').nth(1).unwrap().parse::<f64>().unwrap() < 200.0, "{saved}");
+    }
+}
+
+pub(crate) fn ways_on_and_back() {
+    let _shared = crate::MACHINE.read();
+    let served = Served::start();
+    let mut page = Page::open(&served.address, WINDOW);
+    page.click("#checked button, #checked a", "Why?");
+    page.click("[data-choice^='r='] a, [data-choice^='versioning'] a", "Watch the run");
+    page.wait("document.querySelector('.player')");
+    let saved = page.text(
+        "engine.ask(one('[data-save*=toml]').dataset.save).then((answer) => parsed(answer).querySelector('.file').textContent)",
+    );
+    page.go_to(&format!(
+        "{}#promises?n=3&r=1&w=1&quorum=strict&faults=0&delays=wan",
+        served.address
+    ));
+    page.click("[data-promise=regular] a", "Watch the run");
+    page.click("main a", "Back to what this cluster guarantees");
+    page.wait("one('#faults')?.value === '0' && one('#delays').value === 'wan'");
+    drop_file(&mut page, &saved);
+    page.wait("document.querySelector('.player')");
+
+    let trace =
+        finish(&mut command(&format!("check {LOST_WRITE} --property no-lost-write --json"))).1;
+    drop_file(&mut page, &format!("[{trace}, {trace}]"));
+    page.wait(&shows("main", "This file has 2 runs"));
+    page.click("main li a", "no-lost-write");
+    page.wait("document.querySelector('.player')");
+    drop_parts(&mut page, "['title = \"', new Uint8Array([0xe9]), '\"']");
+    page.wait(&shows(".notice", "it is not UTF-8 text"));
+}
+
 pub(crate) fn changed_run() {
     let _shared = crate::MACHINE.read();
     let folder = tempfile::tempdir().unwrap();
@@ -125,8 +214,13 @@ pub(crate) fn no_cluster_ends_unasked() {
 
 /// Drops a file with `text` on the page.
 fn drop_file(page: &mut Page, text: &str) {
+    drop_parts(page, &format!("[{text:?}]"));
+}
+
+/// Drops a file whose content is the JavaScript array `parts`.
+fn drop_parts(page: &mut Page, parts: &str) {
     page.value(&format!(
-        "{{ const all = new DataTransfer(); all.items.add(new File([{text:?}], 'file')); \
+        "{{ const all = new DataTransfer(); all.items.add(new File({parts}, 'file')); \
          document.querySelector('main').dispatchEvent(\
          new DragEvent('drop', {{ dataTransfer: all, bubbles: true, cancelable: true }})); }}"
     ));

@@ -4,6 +4,7 @@ mod cart;
 mod export;
 mod failover;
 mod first_contact;
+mod holdings;
 mod load_balancer;
 pub(crate) mod redis_gateway;
 mod routing;

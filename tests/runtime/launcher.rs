@@ -523,3 +523,18 @@ fn the_same_command_finds_its_data_again_and_other_flags_do_not() {
     assert!(folder.join("n0.toml").exists());
     assert!(fs::read_to_string(user.log()).unwrap().contains(folder.to_str().unwrap()));
 }
+
+#[test]
+#[ignore = "needs the program `script` of util-linux"]
+fn installed_script_keeps_the_context_of_a_terminal_whose_mode_changes() {
+    let mut user = User::new();
+    user.start(&["--nodes", "3"]);
+    user.run(&["put", "k", "old"]);
+    let in_terminal = |lines: &str| {
+        let script = format!(r#"D="$0" script -qec '{lines}' /dev/null </dev/null"#);
+        assert!(user.shell(&script).wait_with_output().unwrap().status.success());
+    };
+    in_terminal(r#""$D" get k; sleep 0.1; chmod g-w "$(tty)"; "$D" put k new; "$D" get k"#);
+    in_terminal(r#""$D" put k other"#);
+    assert_eq!(user.values("k"), ["new", "other"]);
+}

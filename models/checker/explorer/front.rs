@@ -31,6 +31,11 @@ pub(crate) trait Corrections: Sync {
         String::new()
     }
 
+    /// The name of what this server shows. The page puts it into the query of each request.
+    fn identity(&self) -> Option<&str> {
+        None
+    }
+
     /// Returns the JSON response for a `url` that the proxy answers itself, because Stateright's
     /// server does not know it. Returns `None` for any other URL.
     fn answer(&self, _url: &str) -> Option<Value> {
@@ -92,15 +97,21 @@ where
 
 /// Passes a request on to Stateright's server at `explorer`, and corrects the answer.
 fn relay(request: &Request, explorer: SocketAddr, corrections: &dyn Corrections) -> Response {
-    if let Some(answer) = corrections.answer(&request.path) {
+    let (path, named) = request.path.split_once('?').unwrap_or((&request.path, ""));
+    // The paths of all data begin with a dot. The page itself is served to a link of any scenario.
+    let is_foreign = !named.is_empty() && corrections.identity().is_some_and(|own| own != named);
+    if is_foreign && path.starts_with("/.") {
+        return Response::plain(409, "This request is about another scenario than the server's.");
+    }
+    if let Some(answer) = corrections.answer(path) {
         return Response {
             status: 200,
             content_type: Some("application/json".into()),
             body: answer.to_string().into(),
         };
     }
-    match ask(request, explorer) {
-        Ok(response) => match corrected(corrections, &request.path, &response.body) {
+    match ask(&request.method, path, explorer) {
+        Ok(response) => match corrected(corrections, path, &response.body) {
             Some(body) => Response { body, ..response },
             None => response,
         },
@@ -109,7 +120,7 @@ fn relay(request: &Request, explorer: SocketAddr, corrections: &dyn Corrections)
 }
 
 /// Forwards a request to Stateright's server, and returns its response.
-fn ask(request: &Request, explorer: SocketAddr) -> io::Result<Response> {
+fn ask(method: &str, path: &str, explorer: SocketAddr) -> io::Result<Response> {
     let mut calls = 0;
     let mut stream = loop {
         match TcpStream::connect(explorer) {
@@ -118,10 +129,7 @@ fn ask(request: &Request, explorer: SocketAddr) -> io::Result<Response> {
         }
         calls += 1;
     };
-    // Remove the URL's query string, because Stateright's server does not understand one. Only the
-    // page's script uses the query string, to tell which scenario a link belongs to.
-    let path = request.path.split('?').next().unwrap_or_default();
-    write!(stream, "{} {} HTTP/1.0\r\n\r\n", request.method, path)?;
+    write!(stream, "{method} {path} HTTP/1.0\r\n\r\n")?;
     let mut answer = Vec::new();
     stream.read_to_end(&mut answer)?;
     let mut headers = [httparse::EMPTY_HEADER; 16];

@@ -6,8 +6,17 @@
     const [diagram, path] = [one('.hscroll'), one('.path-list')];
     const make = (tag, fields) => Object.assign(document.createElement(tag), fields);
 
-    // The successors come without diagrams.
-    window.fetch = (url, ...rest) => stock.fetch(url.replace(/^\/\.states/, '/.successors'), ...rest);
+    // Each request names its scenario, because the server may have been replaced since this page was loaded. A refused
+    // request never ends, and the page loads again. The successors come without diagrams.
+    window.fetch = async (url, ...rest) => {
+        const response = await stock.fetch(`${url.replace(/^\/\.states/, '/.successors')}?${dynamo.identity}`, ...rest);
+        return response.status === 409 ? new Promise(() => location.reload()) : response;
+    };
+    const isServed = () => fetch('/.identity').then(() => true, () => false);
+    const STOPPED = 'The server has stopped.';
+    window.onfocus = document.onvisibilitychange = async () => {
+        if (!(await isServed())) one('#note').textContent = STOPPED;
+    };
 
     // The server words each verdict. Stateright's page knows no "inconclusive", and guesses the truth in a state.
     getProperty = getPropertyForState = ([expectation, name, discoveryPath, more]) =>
@@ -29,34 +38,38 @@
         this.findings = this.properties.filter((property) => property.finding);
     };
 
+    // Returns the link that the page must show. A link of another scenario leads to the server's first run, with a note.
     let firstNote = '';
+    function ownLink() {
+        const isForeign = location.search && location.search !== `?${dynamo.identity}`;
+        if (isForeign) firstNote = 'The server has changed: that link is of another scenario. This is the one that it shows now.';
+        return isForeign || !location.hash ? dynamo.opening : `/?${dynamo.identity}${location.hash}`;
+    }
+
     App = function () {
         // Stateright's page fails on a link with an impossible step, so it first gets an empty one.
-        const isForeign = location.search && location.search !== `?${dynamo.identity}`;
-        const link = isForeign || !location.hash ? dynamo.opening : `/?${dynamo.identity}${location.hash}`;
-        firstNote = isForeign ? 'That link is of another scenario. This is the one that the server shows now.' : '';
+        const link = ownLink();
         history.replaceState(history.state, '', '#/steps');
         stock.App.call(this);
         history.replaceState(history.state, '', link);
         this.showPerStateProperties(true);
         window.onhashchange = () => follow(this);
+        window.onpopstate = () => location.search === `?${dynamo.identity}` || follow(this);
         Step.PRE_INIT.fetchNextSteps().then(() => setTimeout(window.onhashchange));
     };
 
     // Goes as far as the link fits.
     async function follow(app) {
+        history.replaceState(history.state, '', ownLink());
         const link = location.hash;
         const [steps, query] = link.split('?');
-        // The server may have been replaced since this page was loaded.
-        const server = await stock.fetch('/.identity').then((it) => it.json()).catch(() => null);
-        if (server && server !== dynamo.identity) return location.reload();
         let note = firstNote;
-        firstNote = '';
+        const server = await isServed();
         let last = Step.PRE_INIT;
         for (const index of steps.split('/').slice(2).filter(Boolean)) {
             const next = await last.fetchNextSteps();
             if (!next?.[+index]) {
-                note = next ? 'This link does not fit the scenario. These are the steps that are still possible.' : 'The server has stopped.';
+                note = 'This link does not fit the scenario. These are the steps that are still possible.';
                 break;
             }
             last = next[+index];
@@ -64,18 +77,18 @@
         await last.fetchNextSteps();
         if (last.path) last.drawing ??= await fetch(`/.diagram${last.path}`).then((it) => it.json()).catch(() => null);
         if (link !== location.hash) return;
+        firstNote = '';
         const all = last.pathSteps();
         const offset = Math.max(0, parseInt(new URLSearchParams(query).get('offset')) || 0);
         const selected = Math.max(0, all.length - 1 - offset);
         app.farthestStep(last);
         app.selectedStep(all[selected]);
         one('#note').textContent = note;
-        one('#ahead').replaceChildren(...(answersAhead.get(all[selected].path) ?? []));
-        one('#what-if').disabled = !all[selected].path;
-        one('#what-if').onclick = () => ahead(all[selected].path);
+        showAhead(all[selected].path);
+        one('#what-if').onclick = () => ahead(all[selected].path, app);
         diagram.innerHTML = last.drawing?.svg ?? '';
         caption(last.drawing ?? {});
-        if (!server) one('#note').textContent = 'The server has stopped.';
+        if (!server) one('#note').textContent = STOPPED;
         if (!last.drawing) {
             one('#flying').textContent = '';
             return describe('');
@@ -113,12 +126,15 @@
 
     // Lists the verdicts on the runs that go on from the state at `path`, and keeps them for a return to that state.
     const answersAhead = new Map();
-    async function ahead(path) {
-        const waiting = make('p', { textContent: 'Exploring everything that can follow.' });
-        one('#ahead').replaceChildren(waiting);
-        one('#what-if').disabled = true;
+    function showAhead(path) {
+        one('#ahead').replaceChildren(...(answersAhead.get(path) ?? []));
+        one('#what-if').disabled = !path || answersAhead.has(path);
+    }
+    async function ahead(path, app) {
+        answersAhead.set(path, [make('p', { textContent: 'Exploring everything that can follow.' })]);
+        showAhead(path);
         const { verdicts, caveats } = await fetch(`/.ahead${path}`).then((it) => it.json())
-            .catch(() => ({ verdicts: [], caveats: ['The server has stopped.'] }));
+            .catch(async () => ({ verdicts: [], caveats: [await isServed() ? 'The server has no answer for this state.' : STOPPED] }));
         // The server has added a start for each run.
         Step._NEXT_STEPS = {};
         const lines = verdicts.map(({ answer, link }) => {
@@ -127,8 +143,9 @@
             return line;
         });
         lines.push(make('p', { textContent: caveats.join(' ') }));
-        if (verdicts.length) answersAhead.set(path, lines);
-        waiting.replaceWith(...lines);
+        answersAhead.set(path, lines);
+        if (app.selectedStep().path === path) showAhead(path);
+        if (!verdicts.length) answersAhead.delete(path);
     }
 
     // Gives the list the numbers and the folds of the diagram. The fold with the step `number` is open.
@@ -216,6 +233,7 @@
         .main-flex-left > :is(ul, ol) { overflow: auto; flex: 0 1 auto; min-height: 2.6em; max-height: 30vh; margin: 0 }
         .main-flex-left > .path-list { flex: 1 1 0; min-height: 5em; max-height: none }
         .main-flex-left > ul:last-child { flex: none; max-height: 40vh; padding-bottom: 5px }
+        .main-flex-left > ul:last-child:not(:has(li))::before { content: 'The run has ended: no action is possible.' }
         .main-flex-right { min-width: 0; margin: 0 10px }
         h1 { font-size: 20px }
         h2 { font-size: 16px }

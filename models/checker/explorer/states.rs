@@ -37,6 +37,7 @@ struct Position<M: Encodes> {
 
 pub(super) struct States<'a, M: Encodes> {
     pub(super) explorer: &'a Explorer<M>,
+    identity: String,
     /// The runs at which a user can start: first those of `explorer`, and then those that
     /// `ahead.rs` has found since.
     starts: Mutex<Vec<Arc<Start<M>>>>,
@@ -48,7 +49,7 @@ pub(super) struct States<'a, M: Encodes> {
 impl<'a, M: Encodes> States<'a, M> {
     pub(super) fn new(explorer: &'a Explorer<M>) -> Self {
         let starts = Mutex::new(explorer.starts.0.iter().cloned().map(Arc::new).collect());
-        States { explorer, starts, last: Mutex::new(None) }
+        States { explorer, identity: explorer.identity(), starts, last: Mutex::new(None) }
     }
 
     pub(super) fn starts(&self) -> MutexGuard<'_, Vec<Arc<Start<M>>>> {
@@ -286,8 +287,12 @@ impl<'a, M: Encodes> States<'a, M> {
 
 impl<M: Encodes> Corrections for States<'_, M> {
     fn script(&self) -> String {
-        let page = json!({ "opening": self.explorer.path(), "identity": self.explorer.identity() });
+        let page = json!({ "opening": self.explorer.path(), "identity": self.identity });
         format!("const dynamo = {page};\n{}", include_str!("page.js"))
+    }
+
+    fn identity(&self) -> Option<&str> {
+        Some(&self.identity)
     }
 
     fn status(&self, status: &mut Value) {
@@ -312,7 +317,7 @@ impl<M: Encodes> Corrections for States<'_, M> {
         let (what, path): (_, Option<Vec<usize>>) =
             (parts.next()?, parts.map(|it| it.parse().ok()).collect());
         match what {
-            ".identity" => Some(self.explorer.identity().into()),
+            ".identity" => Some(self.identity.clone().into()),
             ".successors" => self.successors(&path?),
             ".ahead" => Some(self.ahead(&self.position(&path?)?.trace)),
             ".diagram" => self.diagram(&path?),

@@ -42,7 +42,7 @@ impl ClusterModel {
             plan.put(client, step),
             history[plan.operation(client, step)].phase,
         ) {
-            (Some(put), _) if ghost.acknowledged.has(put) => Ending::Stored,
+            (Some(put), _) if ghost.succeeded().has(put) => Ending::Stored,
             (None, Phase::Returned(puts)) => {
                 let values = set_of(puts.iter().filter(|put| !plan.is_delete(*put)));
                 let operation = plan.operation(client, step);

@@ -4,10 +4,10 @@
 use dynamo_models::check::Check;
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::Scenario;
-use dynamo_models::stateright::{ActorCluster, Explorer, ExplorerError, listen};
+use dynamo_models::stateright::{ActorCluster, Explorer, listen};
+use dynamo_protocol::door::Input;
 use std::io::Write;
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
@@ -63,24 +63,22 @@ fn the_properties_and_goals_of_a_user_are_listed() {
 }
 
 #[test]
-fn a_panic_of_a_variant_does_not_end_the_serving() {
-    // The variant works during the check, and panics only once the Explorer serves.
-    static IS_SERVING: AtomicBool = AtomicBool::new(false);
+fn the_run_to_a_panic_of_a_variant_is_served() {
     let scenario = Scenario::parse(ONE_COPY, "one copy").expect("a scenario");
     let check = Check::new(&scenario).variant(|node, input| {
-        assert!(!IS_SERVING.load(Ordering::SeqCst), "a mistake in the variant");
+        assert!(!matches!(input, Input::Client { .. }), "a mistake in the variant");
         node.handle(input)
     });
     let explorer =
         Explorer::new(&check.run().expect("a report"), ActorCluster::new).expect("a page");
+    let steps = explorer.path().split_once("#/steps").expect("a run").1.to_owned();
     let listener = listen(([127, 0, 0, 1], 0).into()).expect("a free port");
     let address = listener.local_addr().expect("an address");
-    IS_SERVING.store(true, Ordering::SeqCst);
     thread::spawn(move || explorer.serve(listener));
-    for path in ["/.successors/1/0", "/.states/1/0", "/.status"] {
-        let answer = std::io::read_to_string(ask(address, path)).expect("an answer");
-        assert!(answer.starts_with("HTTP/1.1 200"), "{path}: {answer}");
-    }
+    let answer = |path: &str| std::io::read_to_string(ask(address, path)).expect("an answer");
+    let diagram = answer(&format!("/.diagram{steps}"));
+    assert!(diagram.contains("a mistake in the variant"), "{diagram}");
+    assert!(answer("/.status?another").starts_with("HTTP/1.1 409"));
 }
 
 #[test]

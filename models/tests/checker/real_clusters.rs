@@ -38,6 +38,17 @@ fn a_delete_reads_first_and_a_blind_delete_does_not() {
 }
 
 #[test]
+fn a_delete_that_finds_nothing_succeeds_and_leaves_no_tombstone() {
+    let clients = "delete k@0, put-blind k@0, get k@0";
+    assert!(is_possible(STRICT, clients, "", "c0.1 = stored, c0.3 = v2"));
+    assert!(!is_possible(STRICT, clients, "", "c0.3 = v2|deleted"));
+    let after_a_get = "get k@0, delete k@0, put-blind k@0, get k@0";
+    assert!(is_possible(STRICT, after_a_get, "", "c0.4 = v2|deleted"));
+    let no_write_quorum = "nodes = 2, n = 2, r = 1, w = 2, quorum = 'strict'";
+    assert!(is_possible(no_write_quorum, "delete k", "faults.down = 1", "c0.1 = stored"));
+}
+
+#[test]
 fn a_client_sends_no_write_after_a_failed_get_and_the_verdict_says_so() {
     let (clients, line) = ("get k@0, put k@1", "c0.1 = failed, c0.2 = stored");
     assert!(!is_possible(STRICT, clients, "faults.crashes = 1", line));

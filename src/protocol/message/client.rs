@@ -94,6 +94,14 @@ impl Answer {
         matches!(self, Answer::NotFound { deletes, replicas, .. }
             if deletes.is_empty() && replicas.are_fallbacks())
     }
+
+    /// Whether a delete that begins with this get is done without a write. With dotted versions, a
+    /// tombstone removes only what the get has found. A tombstone that the get has found is written
+    /// again, because fewer than W replicas may have it.
+    pub fn leaves_nothing_to_delete(&self) -> bool {
+        matches!(self, Answer::NotFound { deletes, context: Context::Dotted(_), replicas }
+            if deletes.is_empty() && !replicas.are_fallbacks())
+    }
 }
 
 /// The outcome of a put, as derived from its `Answer`. The client library, the simulator and the

@@ -33,7 +33,7 @@ const RELATED: [([&str; 2], &str); 4] = [
     (["export", "backup"], "`backup` is another name for `export`."),
     (
         ["import", "restore"],
-        "Both load a file of `export`, but only `restore` undoes deletes and puts.",
+        "`import` merges a file into the cluster; `restore` brings its keys back to what a backup has.",
     ),
 ];
 

@@ -112,35 +112,6 @@ impl Verb {
     }
 }
 
-/// Returns the command line, with a separator inserted after the last address of `--node`. Without
-/// the separator, `get --node 127.0.0.1:7400 cart` would parse the key `cart` as an address.
-fn words(given: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
-    const VERBS: [&str; 7] = ["get", "put", "delete", "export", "backup", "import", "restore"];
-    // Require at least three digits for a port, so that `cart:1` is parsed as a key, not as an
-    // address.
-    let is_port = |text: &str| text.len() > 2 && text.parse::<u16>().is_ok();
-    let is_node = |text: &str| text.rsplit_once(':').is_some_and(|(_, port)| is_port(port));
-    let (mut words, mut nodes) = (Vec::<OsString>::new(), None);
-    for word in given {
-        let text = word.to_string_lossy();
-        let has_key = words.get(1).is_some_and(|verb| VERBS.iter().any(|it| verb == it));
-        nodes = match nodes {
-            _ if text.starts_with('-') && text != "-" => (has_key && text == "--node").then_some(0),
-            Some(count) if count == 0 || is_node(&text) => Some(count + 1),
-            Some(_) => {
-                words.push(END_OF_NODES.into());
-                None
-            }
-            None => None,
-        };
-        words.push(word);
-    }
-    words
-}
-
-/// The separator that [`words`] inserts after the last address of `--node`.
-const END_OF_NODES: &str = ";";
-
 /// Parses the command line, and warns of flags that have no effect.
 fn parse(mut words: Vec<OsString>) -> Result<Cli, clap::Error> {
     let mut command = help::command();
@@ -164,7 +135,7 @@ fn parse(mut words: Vec<OsString>) -> Result<Cli, clap::Error> {
 pub fn main(protocol: Protocol) -> ExitCode {
     program::choose(protocol);
     let json = std::env::args_os().take_while(|word| word != "--").any(|word| word == "--json");
-    let result = match parse(words(std::env::args_os())) {
+    let result = match parse(std::env::args_os().collect()) {
         Ok(cli) => cli.verb.run(),
         Err(error) if json && error.use_stderr() => Err(anyhow::anyhow!(first_sentence(&error))),
         Err(error) => {
@@ -298,26 +269,6 @@ const BAD_USAGE: u8 = 64;
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_key_may_follow_the_nodes() {
-        let marked = |text: &str| {
-            let words = words(text.split(' ').map(OsString::from));
-            words.join(std::ffi::OsStr::new(" ")).into_string().expect("it was text")
-        };
-        for (given, expected) in [
-            ("dynamo get --node a:7400 cart", "dynamo get --node a:7400 ; cart"),
-            (
-                "dynamo get --node a:7400 b:7401 cart:1 --json",
-                "dynamo get --node a:7400 b:7401 ; cart:1 --json",
-            ),
-            ("dynamo put --node a:7400 k v", "dynamo put --node a:7400 ; k v"),
-            ("dynamo get cart --node a:7400 b:7401", "dynamo get cart --node a:7400 b:7401"),
-            ("dynamo ring --node A B C:2", "dynamo ring --node A B C:2"),
-        ] {
-            assert_eq!(marked(given), expected);
-        }
-    }
 
     #[test]
     fn nothing_in_a_line_hides_the_rest_of_it() {

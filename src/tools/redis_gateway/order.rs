@@ -8,10 +8,11 @@
 //! has read. So clocks decide only between puts that did not see each other.
 //!
 //! Only the writes of `SET` and `DEL` have timestamps. Clients of these commands expect the last
-//! writer to win, but other clients expect to see every sibling. So `GET` reports a conflict if the
-//! siblings differ and at least one of them has no timestamp.
+//! writer to win, but other clients expect to see every sibling. So the latest of these writes
+//! stands for them all, and `GET` reports a conflict if the key then still has different values.
 
 use crate::writes::SLOW;
+use dynamo_client::values_among;
 use dynamo_client::wire::now_us;
 use dynamo_protocol::ids::{ClientId, RequestId, Value};
 use dynamo_protocol::versions::Written;
@@ -51,6 +52,12 @@ fn has_timestamp(written: &Written) -> bool {
     written.by.client != ClientId(0) && TIMESTAMPS.contains(&written.by.sequence)
 }
 
+/// Returns the request ids of the values that do not come from `SET`.
+pub(crate) fn foreign_values(siblings: &[Written]) -> impl Iterator<Item = RequestId> {
+    let is_foreign = |written: &&Written| written.value.is_some() && !has_timestamp(written);
+    siblings.iter().filter(is_foreign).map(|written| written.by)
+}
+
 /// Returns the sibling with the highest timestamp. The highest request id decides if timestamps are
 /// equal, or if no sibling has one.
 pub(crate) fn latest<'a>(siblings: impl IntoIterator<Item = &'a Written>) -> Option<&'a Written> {
@@ -64,20 +71,20 @@ pub(crate) fn latest<'a>(siblings: impl IntoIterator<Item = &'a Written>) -> Opt
 pub(crate) enum Shown<'a> {
     Missing,
     Value(&'a Value),
-    /// The siblings differ, and at least one does not come from `SET` or `DEL`. A client that saw
+    /// The values differ, and at least one does not come from `SET`. A client that saw
     /// only one of them would destroy the others with its next `SET`.
     Conflict,
 }
 
 impl<'a> Shown<'a> {
     pub(crate) fn of(siblings: impl IntoIterator<Item = &'a Written>) -> Shown<'a> {
-        let siblings = Vec::from_iter(siblings);
-        let Some(latest) = latest(siblings.iter().copied()) else { return Shown::Missing };
-        let differ = siblings.iter().any(|written| written.value != latest.value);
-        if differ && !siblings.iter().all(|written| has_timestamp(written)) {
-            return Shown::Conflict;
+        let (timed, others): (Vec<_>, Vec<_>) =
+            siblings.into_iter().partition(|written| has_timestamp(written));
+        match values_among(others.into_iter().chain(latest(timed))).as_slice() {
+            [] => Shown::Missing,
+            [first, rest @ ..] if rest.iter().all(|value| value == first) => Shown::Value(first),
+            _ => Shown::Conflict,
         }
-        latest.value.as_ref().map_or(Shown::Missing, Shown::Value)
     }
 
     pub(crate) fn exists(&self) -> bool {
@@ -105,7 +112,7 @@ mod tests {
             (written(1, now + 2, None), Shown::Missing),
             (written(3, 1, Some("a")), Shown::Value(&a)),
             (written(1, 1, Some("b")), Shown::Conflict),
-            (written(3, 1, None), Shown::Conflict),
+            (written(3, 1, None), Shown::Value(&a)),
             (written(0, now, Some("imported")), Shown::Conflict),
         ];
         for (other, expected) in cases {

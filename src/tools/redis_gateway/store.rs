@@ -1,8 +1,8 @@
 //! Implements reads and writes for Redis clients, which have no notion of contexts or siblings.
 //!
-//! A connection remembers the context of each key's last `GET`, and its next `SET` replaces only
-//! the versions that this `GET` read. Without a remembered context, `SET` replaces all current
-//! versions. So does every `DEL`. If a key has siblings, `GET` shows the latest one (`order.rs`).
+//! `SET` and `DEL` replace all current versions, with one exception. A connection remembers each
+//! key's last `GET`. If another kind of client has written a value since then, the connection's next
+//! `SET` replaces only what that `GET` read. If a key has siblings, `GET` shows the latest (`order.rs`).
 //! `SET` reads the key first, and uses a request id higher than all that it finds. So a `GET` after
 //! a `SET` shows the new value, even on a different connection. The id is also higher than that of
 //! every put with an unknown outcome, because such a put may still appear as a sibling.
@@ -16,13 +16,14 @@
 use crate::Gateway;
 use crate::line::Line;
 use crate::lookups::Lookups;
-use crate::order::{Shown, Timestamp, latest};
+use crate::order::{Shown, Timestamp, foreign_values, latest};
 use crate::reads::{Versions, certain_versions, value_bytes, versions};
 use crate::width::Width;
 use crate::wire::{Outcome, Reply};
 use crate::writes::{Writes, Writing};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use dynamo_client::{Client, ClientError, Context, Key, Put, PutError, Read, Value, pool};
+use dynamo_protocol::ids::RequestId;
 use dynamo_protocol::membership::LayoutHash;
 use dynamo_protocol::message::Refusal;
 use std::collections::BTreeMap;
@@ -85,6 +86,13 @@ impl Write {
     }
 }
 
+/// What a connection remembers of its last `GET` of a key.
+struct LastGet {
+    context: Context,
+    /// The ids of the values of that read which do not come from `SET`.
+    foreign: Vec<RequestId>,
+}
+
 pub(crate) struct Store<'a> {
     client: Client,
     lookups: &'a Lookups,
@@ -99,8 +107,8 @@ pub(crate) struct Store<'a> {
     timeout: Duration,
     /// When the gateway stops retrying the running commands.
     deadline: Instant,
-    contexts: BTreeMap<Key, Context>,
-    older_contexts: BTreeMap<Key, Context>,
+    contexts: BTreeMap<Key, LastGet>,
+    older_contexts: BTreeMap<Key, LastGet>,
 }
 
 impl Store<'_> {
@@ -156,6 +164,11 @@ impl Store<'_> {
     pub(crate) fn forget_contexts(&mut self) {
         self.contexts.clear();
         self.older_contexts.clear();
+    }
+
+    fn forget_context(&mut self, key: &Key) {
+        self.contexts.remove(key);
+        self.older_contexts.remove(key);
     }
 
     /// Sets the deadline for the next commands. If they include `writes`, the cluster client also
@@ -225,24 +238,24 @@ impl Store<'_> {
                 if self.contexts.len() == REMEMBERED {
                     self.older_contexts = std::mem::take(&mut self.contexts);
                 }
-                self.contexts.insert(key.clone(), present);
+                let foreign = foreign_values(&siblings).collect();
+                self.contexts.insert(key.clone(), LastGet { context: present, foreign });
                 return (Ok(reply(value)), None);
             }
             Action::Set(value) => (Reply::OK, Some(Value(value.into()))),
             Action::Delete if siblings.iter().any(|it| it.value.is_some()) => (existed, None),
             Action::Delete | Action::Exists => return (Ok(existed), None),
         };
-        // A `SET` uses the context of this connection's last `GET` of the key, if there is one. A
-        // `DEL` (`value` is `None`) always uses the `present` context, and so removes all values.
-        // Otherwise a value could survive as a sibling of the tombstone. `GET` would hide that
-        // value, but every backup would contain it.
-        let remembered = self.contexts.get(key).or(self.older_contexts.get(key));
-        let (context, mut after) = match value.as_ref().and(remembered) {
-            Some(remembered) if !remembered.descends(&present) => {
-                (remembered.clone(), siblings.iter().map(|written| written.by).collect())
+        // A write removes all versions. `GET` would hide a value that survived, but every backup would
+        // contain it. Only a `SET` spares what another kind of client has written since this
+        // connection's last `GET`, because that client expects a conflict.
+        let last_get = self.contexts.get(key).or(self.older_contexts.get(key));
+        let (context, mut after) = match value.as_ref().and(last_get) {
+            Some(get) if get.context.descends(&present) => (get.context.clone(), Vec::new()),
+            Some(get) if foreign_values(&siblings).any(|id| !get.foreign.contains(&id)) => {
+                (get.context.clone(), siblings.iter().map(|written| written.by).collect())
             }
-            Some(remembered) => (remembered.clone(), Vec::new()),
-            None => (present, Vec::new()),
+            _ => (present, Vec::new()),
         };
         after.push(began.as_bound());
         let is_overtaken = siblings.iter().any(|it| began.is_overtaken_by(it));
@@ -284,10 +297,7 @@ impl Store<'_> {
             let mut failed = Vec::new();
             for (mut write, result) in writes.drain(..).zip(results) {
                 match result {
-                    Ok(()) => {
-                        self.contexts.remove(&write.put.key);
-                        self.older_contexts.remove(&write.put.key);
-                    }
+                    Ok(()) => self.forget_context(&write.put.key),
                     Err(error) if self.can_repeat(&mut write, &error) => {
                         failed.push((write, error))
                     }
@@ -325,8 +335,16 @@ impl Store<'_> {
     /// the one that `GET` shows, if it shows one.
     pub(crate) fn siblings(&mut self, key: &[u8]) -> Outcome {
         self.start_timeout(false);
-        let (mut siblings, context) = self.read(&Key(key.into()))?;
-        let first = latest(&siblings).map(|written| written.by);
+        let key = Key(key.into());
+        let (mut siblings, context) = self.read(&key)?;
+        self.forget_context(&key);
+        let first = match Shown::of(&siblings) {
+            Shown::Value(value) => {
+                latest(siblings.iter().filter(|written| written.value.as_ref() == Some(value)))
+            }
+            Shown::Missing | Shown::Conflict => latest(&siblings),
+        };
+        let first = first.map(|written| written.by);
         siblings.sort_by_key(|written| (Some(written.by) == first, written.by));
         let context = postcard::to_allocvec(&context).map_err(|error| format!("ERR {error}"))?;
         let values = siblings.iter().rev().map(|written| reply(written.value.as_ref()));
@@ -344,6 +362,7 @@ impl Store<'_> {
             return Err("ERR this is no context of DYNAMO.GET".into());
         }
         let (key, value) = (Key(key.into()), value.map(|value| Value(value.into())));
+        self.forget_context(&key);
         self.start_timeout(true);
         if self.lookups.book().cluster().is_none() {
             // The gateway does not know its cluster yet. Read the key first, because any node's

@@ -205,7 +205,7 @@ fn promised(
     };
     let cost = cost(cluster.r, cluster.w, cluster.read_repair);
     let findings = html! {
-        ul.promises { @for answer in &answers { (item(cluster, answer, &[])) } }
+        ul.promises { @for answer in &answers { (item(&Query::default(), cluster, answer, &[])) } }
         @if least.is_some() { p { "The cost of your settings: " (cost) "." } }
         (covered(most, html! {}))
     };

@@ -14,6 +14,11 @@ use maud::{Markup, html};
 /// The name of the default distribution of message delays. The plot of stale reads uses it.
 pub(crate) const DELAYS: &str = "lnkd-disk";
 
+/// The fields of the form beside the cluster's. A link to a run carries each under a second name, for
+/// the way back, because the first name has another meaning there.
+pub(crate) const FORM_FIELDS: [(&str, &str); 2] =
+    [("faults", "form-faults"), ("delays", "form-delays")];
+
 /// Renders the page of guarantees: the form and the answers. When a field changes, only the element
 /// `#answers` is replaced, so that the form keeps what the user has typed.
 pub(crate) fn page(query: &Query) -> Result<Markup, Refusal> {
@@ -141,19 +146,24 @@ pub(crate) fn promise(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refu
     }
     let answer = find(promise)?;
     let remedies = answer.remedies.iter().map(|remedy| advice(query, &cluster, &answer, remedy));
-    Ok(item(&cluster, &answer, &remedies.collect::<Vec<_>>()))
+    Ok(item(query, &cluster, &answer, &remedies.collect::<Vec<_>>()))
 }
 
 /// Renders the answer about one guarantee as a list item. If the guarantee is violated, the item
-/// links to a run that shows the violation.
-pub(crate) fn item(cluster: &Cluster, answer: &Answer, more: &[Markup]) -> Markup {
+/// links to a run that shows the violation. `form` has the fields of the page.
+pub(crate) fn item(form: &Query, cluster: &Cluster, answer: &Answer, more: &[Markup]) -> Markup {
     let (class, word) = match answer.holds() {
         Some(true) => ("kept", "Yes"),
         Some(false) => ("broken", "No"),
         None => ("open", "Unknown"),
     };
     let run = answer.broken_by.iter().flatten().next().map(|faults| {
-        let run = Query::new("run").of_cluster(cluster).with("promise", answer.promise);
+        let mut run = Query::new("run").of_cluster(cluster).with("promise", answer.promise);
+        for (field, carried) in FORM_FIELDS {
+            if let Some(value) = form.get(field) {
+                run = run.with(carried, value);
+            }
+        }
         run.with("faults", fault_names(faults))
     });
     html! {

@@ -195,7 +195,13 @@ impl Clients for Scripts<'_> {
     fn after(&mut self, point: Point, reply: &Reply) -> Option<Point> {
         let request = client_and_step(point);
         let is_allowed = match reply {
-            Reply::Read(_) if self.reads_first(point) => return Some(point + 1),
+            // With dotted versions, a delete whose read finds no version is done.
+            Reply::Read(senders) if self.reads_first(point) => {
+                if !senders.is_empty() || self.scenario.cluster.versioning != Versioning::Dotted {
+                    return Some(point + 1);
+                }
+                self.allows(request, Ending::Stored)
+            }
             Reply::Stored => self.allows(request, Ending::Stored),
             // A failure of the ideal store stands for every kind of failure.
             Reply::Failed(_) => FAILURES.into_iter().any(|failure| self.allows(request, failure)),

@@ -11,6 +11,7 @@ pub(crate) use origin::Origin;
 
 use crate::hex;
 use anyhow::{Context as _, Result, bail};
+use dynamo_protocol::ids::Key;
 use dynamo_protocol::versions::Context;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -71,8 +72,11 @@ impl Contexts {
         named: Option<&Path>,
         is_kept: bool,
         mut nodes: Vec<String>,
-        key: &str,
+        key: &Key,
     ) -> Contexts {
+        // No key of a command line has a zero byte, so the two forms cannot be confused.
+        let key =
+            &String::from_utf8(key.0.clone()).unwrap_or_else(|_| format!("\0{}", hex(&key.0)));
         nodes.sort();
         let nodes = nodes.join(",");
         let file = match named {
@@ -91,6 +95,15 @@ impl Contexts {
 
     pub(crate) fn are_kept(&self) -> bool {
         self.file.is_some()
+    }
+
+    /// Names the put that replaces what a get has just read.
+    pub(crate) fn next_write(&self) -> &'static str {
+        match self.file {
+            None => "a put with --replace",
+            Some(_) if self.is_named => "the next put with this --context",
+            Some(_) => "the next put in this terminal",
+        }
     }
 
     /// Whether the user has named the context's file.
@@ -183,13 +196,25 @@ fn file_of_terminal(nodes: &str, key: &str) -> Option<PathBuf> {
         return None;
     }
     let device = File::from(io::stdout().as_fd().try_clone_to_owned().ok()?).metadata().ok()?;
-    // The operating system gives the device number of a closed terminal to a new one. So also use
-    // the device's `ctime`, which differs between the two. Otherwise the new terminal would use the
-    // contexts of the closed one.
-    let terminal = (device.dev(), device.rdev(), device.ctime(), device.ctime_nsec());
+    // The operating system gives the device number of a closed terminal to a new one, which must not
+    // use the old contexts. So also use the terminal's session. A terminal that controls no session has
+    // only its `ctime`, which changes with its mode, and on macOS with each write.
+    let changed = || format!("{}.{}", device.ctime(), device.ctime_nsec());
+    let terminal = (device.dev(), device.rdev(), session_of_terminal().unwrap_or_else(changed));
     let name = blake3::hash(format!("{terminal:?}\n{nodes}\n{key}").as_bytes()).to_hex();
     let folder = crate::user_folder(etcetera::BaseStrategy::state_dir)?;
     Some(folder.join("contexts").join(format!("{}.json", &name[..32])))
+}
+
+/// Identifies the session whose controlling terminal is standard output: by its id, and on Linux also
+/// by the start time of its leader, because process ids are used again.
+fn session_of_terminal() -> Option<String> {
+    /// The index of the start time among the fields that follow the name in `/proc/PID/stat`.
+    const START_TIME: usize = 19;
+    let leader = rustix::termios::tcgetsid(io::stdout()).ok()?.as_raw_nonzero();
+    let status = fs::read_to_string(format!("/proc/{leader}/stat")).unwrap_or_default();
+    let start = status.rsplit(')').next()?.split_whitespace().nth(START_TIME);
+    Some(format!("session {leader} since {start:?}"))
 }
 
 fn read_limited(file: &Path) -> io::Result<String> {

@@ -1,9 +1,9 @@
 //! `dynamo keys` and `dynamo export`.
 
 use super::connect::{Contact, host};
-use super::{fail, is_closed_output, say, tell};
+use super::{fail, is_closed_output, say, say_bytes, tell};
 use crate::export::{Bytes, Export};
-use crate::{heed_interruptions, is_interrupted};
+use crate::{harmless, heed_interruptions, is_interrupted};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use dynamo_protocol::words::escaped;
 use dynamo_transport::inquiry::Horizons;
@@ -11,18 +11,20 @@ use dynamo_udp::client::names::Host;
 use dynamo_udp::client::{Bulk, Key, Span};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::json;
+use std::ffi::OsString;
 use std::fs::{File, TryLockError};
-use std::io::{BufReader, Write as _};
+use std::io::{BufReader, IsTerminal as _, Write as _};
+use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 /// List the keys that have a value, in sorted order.
 ///
-/// The list includes every key that was stored before the command began and is not deleted while it
-/// runs. At most W-1 nodes may be down.
+/// The list includes every key that at least W nodes had stored before the command began and is not deleted while it
+/// runs. At most W-1 nodes may be down. A file or a pipe gets each key byte for byte.
 #[derive(clap::Args)]
 #[command(after_help = "\
-Exit codes: 0 done, 1 too few nodes answer, 64 bad usage or input.
+Exit codes: 0 done, 1 too few nodes answer, or a key needs --json, 64 bad usage or input.
 
 Examples:
   dynamo keys
@@ -30,7 +32,7 @@ Examples:
 pub(crate) struct KeysArgs {
     /// List only the keys that begin with this prefix
     #[arg(long, default_value = "", hide_default_value = true)]
-    prefix: String,
+    prefix: OsString,
     /// Print one JSON object for each key
     #[arg(long)]
     json: bool,
@@ -40,8 +42,8 @@ pub(crate) struct KeysArgs {
 
 /// Write all keys to a file while clients are served: a backup, as JSON lines.
 ///
-/// The file has every write that was acknowledged before the export began, with siblings, contexts
-/// and tombstones. It is not a snapshot: it may have some later writes too.
+/// The file has every write that at least W nodes had acknowledged before the export began, with
+/// siblings, contexts and tombstones. It is not a snapshot: it may have some later writes too.
 #[derive(clap::Args)]
 #[command(
     alias = "backup",
@@ -74,24 +76,43 @@ pub(crate) struct ExportArgs {
 
 pub(crate) fn keys(args: KeysArgs) -> Result<ExitCode> {
     let nodes = args.contact.find_among(&args.contact.nodes)?;
+    let is_terminal = std::io::stdout().is_terminal();
     let listed = args.contact.bulk(&nodes).and_then(|mut cluster| {
         let (mut next, mut horizons) = (Some(Key::default()), Horizons::default());
         while let Some(from) = next {
-            let span = Span { from, values: false, ..Span::of(args.prefix.as_str().into()) };
+            let span = Span { from, values: false, ..Span::of(Key(args.prefix.as_bytes().into())) };
             let copies = cluster.scan_within(&span, &mut horizons)?;
-            let found =
-                copies.objects.iter().filter(|(_, it)| it.siblings().any(|it| it.value.is_some()));
-            let lines = found.map(|(key, _)| match args.json {
-                true => format!("{}\n", json!({ "key": Bytes::of(&key.0) })),
-                false => escaped(&key.0) + "\n",
-            });
-            say(lines.collect::<String>())?;
+            let mut lines = Vec::new();
+            for (key, object) in &copies.objects {
+                if object.siblings().any(|written| written.value.is_some()) {
+                    lines.extend(line_of(key, args.json, is_terminal)?);
+                    lines.push(b'\n');
+                }
+            }
+            say_bytes(&lines)?;
             next = copies.next;
         }
         tell_missed(&cluster);
         Ok(())
     });
     exit(listed, args.json)
+}
+
+/// Returns the line that lists `key`, without its end. A file or a pipe gets the key's own bytes, so
+/// that the line names the key in another command.
+fn line_of(key: &Key, json: bool, is_terminal: bool) -> Result<Vec<u8>> {
+    if json {
+        return Ok(harmless(json!({ "key": Bytes::of(&key.0) })).into());
+    }
+    if is_terminal {
+        return Ok(harmless(escaped(&key.0)).into());
+    }
+    ensure!(
+        !key.0.iter().any(|byte| b"\n\r\0".contains(byte)),
+        "the key {} has a line break or a zero byte, so no line can name it; use --json",
+        escaped(&key.0)
+    );
+    Ok(key.0.clone())
 }
 
 pub(crate) fn export(args: ExportArgs) -> Result<ExitCode> {

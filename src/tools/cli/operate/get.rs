@@ -6,18 +6,20 @@ use super::{fail, replicas, say, say_bytes, tell};
 use crate::contexts::Origin;
 use crate::hex;
 use anyhow::{Context, Result, ensure};
-use dynamo_protocol::ids::Key;
+use dynamo_protocol::ids::{self, Key};
 use dynamo_protocol::versions::Written;
 use dynamo_protocol::words::escaped;
 use dynamo_protocol::words::shortened;
 use dynamo_udp::client::Read;
 use serde_json::{Value, json};
+use std::ffi::OsString;
 use std::fs;
 use std::io::IsTerminal;
+use std::os::unix::ffi::OsStringExt as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-/// The exit code when a key has several siblings and standard output is a file or a pipe. No value
+/// The exit code when a key has several values and standard output is a file or a pipe. No value
 /// is written in that case.
 const CONFLICT: u8 = 2;
 
@@ -29,7 +31,7 @@ const FAILED: u8 = 3;
 /// If standard output is a file or a pipe, the value is written byte for byte. A terminal shows one
 /// line per sibling, with control characters escaped.
 ///
-/// Several siblings are a conflict: writers did not know of each other's values. On a terminal, or
+/// Several values are a conflict: their writers did not know of each other. On a terminal, or
 /// with --into or --json, the command outputs all siblings. Otherwise a conflict outputs nothing.
 ///
 /// The read's context tells a later put which values to replace. On a terminal, it is saved for the
@@ -46,7 +48,7 @@ Examples:
   dynamo get cart --r all --json --node 127.0.0.1:7402")]
 pub(crate) struct GetArgs {
     /// The key
-    key: String,
+    key: OsString,
     /// Write each sibling to a file (1, 2, ...) in this new or empty folder, and print the files'
     /// names
     #[arg(long, value_name = "FOLDER", conflicts_with = "json")]
@@ -58,8 +60,8 @@ pub(crate) struct GetArgs {
 }
 
 pub(crate) fn run(args: GetArgs) -> Result<ExitCode> {
-    let key = Key::from(args.key.as_str());
-    let contexts = args.connect.contexts(&args.key);
+    let key = Key(args.key.into_vec());
+    let contexts = args.connect.contexts(&key);
     contexts.check_replaceable()?;
     if let Some(folder) = &args.into {
         make_empty(folder)?;
@@ -78,7 +80,7 @@ pub(crate) fn run(args: GetArgs) -> Result<ExitCode> {
     };
     let is_readable = args.connect.json || args.into.is_some() || std::io::stdout().is_terminal();
     if let Read::Found { siblings, .. } = &read
-        && siblings.len() > 1
+        && read.values().len() > 1
         && !is_readable
     {
         refuse(siblings);
@@ -97,7 +99,7 @@ pub(crate) fn run(args: GetArgs) -> Result<ExitCode> {
     }
     let printed = match &args.into {
         _ if args.connect.json => say(format_args!("{}\n", as_json(&read))),
-        into => print(&read, into.as_deref(), args.connect.verbose, contexts.are_kept()),
+        into => print(&read, into.as_deref(), args.connect.verbose, contexts.next_write()),
     };
     if printed.is_err() {
         contexts.forget();
@@ -136,24 +138,20 @@ fn refuse(siblings: &[Written]) {
     );
 }
 
-/// Prints the result. `is_saved` says whether the next put gets the context of this read.
-fn print(read: &Read, into: Option<&Path>, verbose: bool, is_saved: bool) -> Result<()> {
+/// Prints the result. `put` names the write that replaces the values of this read.
+fn print(read: &Read, into: Option<&Path>, verbose: bool, put: &str) -> Result<()> {
     match read {
         Read::Found { siblings, .. } => {
-            match (into, siblings.as_slice()) {
-                (Some(folder), siblings) => write_files(folder, siblings)?,
-                (None, [Written { value: Some(value), .. }])
-                    if !std::io::stdout().is_terminal() =>
-                {
-                    say_bytes(&value.0)?;
-                }
-                (None, siblings) => {
+            match (into, read.values().as_slice()) {
+                (Some(folder), values) => write_files(folder, values)?,
+                (None, [value]) if !std::io::stdout().is_terminal() => say_bytes(&value.0)?,
+                (None, [value]) => say(escaped(&value.0) + "\n")?,
+                (None, _) => {
                     let lines = siblings.iter().map(|written| line(written) + "\n");
                     say(lines.collect::<String>())?;
                 }
             }
-            if siblings.len() > 1 {
-                let put = if is_saved { "the next put" } else { "a put with --replace" };
+            if read.values().len() > 1 {
                 tell(format_args!("{} siblings; {put} replaces them all", siblings.len()));
             }
         }
@@ -177,16 +175,12 @@ fn print(read: &Read, into: Option<&Path>, verbose: bool, is_saved: bool) -> Res
     Ok(())
 }
 
-fn write_files(folder: &Path, siblings: &[Written]) -> Result<()> {
-    let values = siblings.iter().filter_map(|written| written.value.as_ref());
-    for (value, number) in values.zip(1..) {
+fn write_files(folder: &Path, values: &[&ids::Value]) -> Result<()> {
+    for (value, number) in values.iter().zip(1..) {
         let file = folder.join(format!("{number}"));
         let written = dynamo_text_files::private::write(&file, &value.0);
         written.with_context(|| format!("cannot write {}", file.display()))?;
         say(format_args!("{}\n", file.display()))?;
-    }
-    if siblings.iter().any(|written| written.value.is_none()) {
-        tell("one of the siblings is a delete");
     }
     Ok(())
 }

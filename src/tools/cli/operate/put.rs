@@ -9,6 +9,7 @@ use dynamo_protocol::ids::{Key, Value};
 use dynamo_protocol::limits::MAX_VALUE_BYTES;
 use dynamo_protocol::message::{Refusal, Replicas};
 use dynamo_protocol::versions;
+use dynamo_protocol::words::escaped;
 use dynamo_udp::client::{self, Client, PutError};
 use serde_json::json;
 use std::ffi::OsString;
@@ -35,7 +36,7 @@ Examples:
   dynamo put temperature -- -5")]
 pub(crate) struct PutArgs {
     /// The key
-    key: String,
+    key: OsString,
     /// The value; `-` reads it from standard input
     #[arg(required_unless_present = "file", conflicts_with = "file")]
     value: Option<OsString>,
@@ -55,17 +56,18 @@ pub(crate) struct PutArgs {
 ///
 /// The command reads the key, and removes the values that it finds. After a `dynamo get` of the key
 /// in this terminal, it refuses to remove a value that this get has not shown. With --context, it
-/// removes only the values of that get. A concurrent write stays as a sibling.
+/// removes only the values of that get. A concurrent write stays as a sibling. With dotted
+/// versions, it writes nothing for a key that was never written.
 #[derive(clap::Args)]
 #[command(after_help = "\
-Exit codes: 0 stored, 1 refused, or the outcome is unknown, 64 bad usage or input.
+Exit codes: 0 stored or not found, 1 refused, or the outcome is unknown, 64 bad usage or input.
 
 Examples:
   dynamo delete cart
   dynamo get cart --context seen; dynamo delete cart --context seen")]
 pub(crate) struct DeleteArgs {
     /// The key
-    key: String,
+    key: OsString,
     /// Delete all values, even those that an earlier get has not shown
     #[arg(long, conflicts_with_all = ["context", "no_context"])]
     replace: bool,
@@ -77,11 +79,11 @@ pub(crate) struct DeleteArgs {
 
 pub(crate) fn run(args: PutArgs) -> Result<ExitCode> {
     let value = value(&args)?;
-    write(&args.connect, &args.level, &args.key, Some(value), args.replace)
+    write(&args.connect, &args.level, &Key(args.key.as_bytes().into()), Some(value), args.replace)
 }
 
 pub(crate) fn delete(args: DeleteArgs) -> Result<ExitCode> {
-    write(&args.connect, &args.level, &args.key, None, args.replace)
+    write(&args.connect, &args.level, &Key(args.key.as_bytes().into()), None, args.replace)
 }
 
 /// Writes `value`, or deletes the key if `value` is `None`. With `replace`, reads the key first and
@@ -89,7 +91,7 @@ pub(crate) fn delete(args: DeleteArgs) -> Result<ExitCode> {
 fn write(
     connect: &ConnectArgs,
     level: &WriteLevel,
-    key: &str,
+    key: &Key,
     value: Option<Value>,
     replace: bool,
 ) -> Result<ExitCode> {
@@ -99,13 +101,13 @@ fn write(
     let is_foreign =
         loaded.as_ref().is_some_and(|it| is_of_another_cluster(connect, &nodes, it, key));
     let loaded = loaded.filter(|_| !is_foreign);
-    let (mut client, name) = (connect.client(&nodes)?, Key::from(key));
+    let mut client = connect.client(&nodes)?;
     client.set_write_level(level);
     client.set_read_level(level.of_replace());
     let saved = loaded.as_ref().map(|loaded| loaded.context.clone());
-    let context = if replace {
-        read_context(connect, &mut client, &name, true)
-            .map(|(context, _)| Some(context))
+    let context = if replace && value.is_some() {
+        read_key(connect, &mut client, key, true)
+            .map(|present| Some(present.context))
             .context("--replace cannot read the key")
     } else if contexts.is_named() && (value.is_none() || (saved.is_none() && !is_foreign)) {
         saved
@@ -117,9 +119,9 @@ fn write(
         } else {
             saved.map_or(Seen::Nothing, Seen::Here)
         };
-        context_of_delete(connect, &mut client, &name, &seen).map(Some)
+        context_of_delete(connect, &mut client, key, &seen)
     } else if is_foreign {
-        check_blind_write(connect, &mut client, &name).map(|()| None)
+        check_blind_write(connect, &mut client, key).map(|()| None)
     } else {
         Ok(saved)
     };
@@ -127,10 +129,14 @@ fn write(
         Ok(context) => context,
         Err(why) => return not_applied(connect, &format!("{why:#}")),
     };
+    if value.is_none() && context.is_none() {
+        contexts.forget();
+        return nothing_to_delete(connect);
+    }
     let blind = context.is_none();
     let written = match value {
-        Some(value) => client.put(&name, value, context),
-        None => client.delete(&name, context),
+        Some(value) => client.put(key, value, context),
+        None => client.delete(key, context),
     };
     if let Err(PutError::Refused(Refusal::UNCONFIRMED)) = written
         && let Some(why) = connect.why_busy(client.node())
@@ -152,7 +158,7 @@ fn write(
         }
     }
     if written.is_ok()
-        && let Some(warning) = level.warning(&name, || connect.layout_at(client.node()))
+        && let Some(warning) = level.warning(key, || connect.layout_at(client.node()))
     {
         tell(warning);
     }
@@ -179,8 +185,8 @@ enum Seen {
     InAnotherCluster,
 }
 
-/// Reads the key, and returns the context with which a delete removes all its values. `seen` is the
-/// result of the user's last `dynamo get` of the key in this terminal. If there was such a get, and
+/// Reads the key, and returns the context with which a delete removes all its values, or `None` if
+/// there is nothing to delete. `seen` is the result of the user's last `dynamo get` of the key in this terminal. If there was such a get, and
 /// the key has a value that the get did not show, the function fails. The user would otherwise
 /// delete a value without having seen it.
 fn context_of_delete(
@@ -188,18 +194,33 @@ fn context_of_delete(
     client: &mut Client,
     key: &Key,
     seen: &Seen,
-) -> Result<versions::Context> {
-    let (present, has_value) =
-        read_context(connect, client, key, true).context("cannot read the key")?;
+) -> Result<Option<versions::Context>> {
+    let present = read_key(connect, client, key, true).context("cannot read the key")?;
     match seen {
-        Seen::Here(context) if context.descends(&present) => Ok(context.clone()),
-        Seen::Here(_) | Seen::InAnotherCluster if has_value => {
+        // A version that the earlier get has shown must be removed, even if this get has missed it.
+        Seen::Here(context)
+            if context.descends(&present.context) && *context != present.context =>
+        {
+            Ok(Some(context.clone()))
+        }
+        _ if present.is_missing => Ok(None),
+        Seen::Here(context) if *context == present.context => Ok(Some(present.context)),
+        Seen::Here(_) | Seen::InAnotherCluster if present.has_value => {
             bail!(
                 "the key has a value that your last get has not shown; get it again, or use --replace"
             )
         }
-        _ => Ok(present),
+        _ => Ok(Some(present.context)),
     }
+}
+
+fn nothing_to_delete(connect: &ConnectArgs) -> Result<ExitCode> {
+    if connect.json {
+        say(format_args!("{}\n", json!({ "result": "not-found" })))?;
+    } else {
+        tell("not found: there is nothing to delete");
+    }
+    Ok(ExitCode::SUCCESS)
 }
 
 fn not_applied(connect: &ConnectArgs, why: &str) -> Result<ExitCode> {
@@ -213,13 +234,14 @@ fn not_applied(connect: &ConnectArgs, why: &str) -> Result<ExitCode> {
 
 /// Whether the nodes' answers show that a saved context comes from a different cluster. If so,
 /// prints a warning. If no node answers, the put will fail and report that.
-fn is_of_another_cluster(connect: &ConnectArgs, nodes: &Found, loaded: &Loaded, key: &str) -> bool {
+fn is_of_another_cluster(connect: &ConnectArgs, nodes: &Found, loaded: &Loaded, key: &Key) -> bool {
     let read = &loaded.origin;
     let is_other =
         read.is_known() && read.is_other(&connect.origin(nodes, |here| read.is_same(here)));
     if is_other {
         eprintln!(
-            "what was read of {key:?} is of another cluster at these addresses, and is not used"
+            "what was read of \"{}\" is of another cluster at these addresses, and is not used",
+            escaped(&key.0)
         );
     }
     is_other
@@ -229,8 +251,8 @@ fn is_of_another_cluster(connect: &ConnectArgs, nodes: &Found, loaded: &Loaded, 
 /// not read. Only dotted version vectors always keep such a value as a sibling (see
 /// `dynamo museum A1`).
 fn check_blind_write(connect: &ConnectArgs, client: &mut Client, key: &Key) -> Result<()> {
-    let (context, has_value) =
-        read_context(connect, client, key, false).context("cannot read the key")?;
+    let Present { context, has_value, .. } =
+        read_key(connect, client, key, false).context("cannot read the key")?;
     if has_value && !matches!(context, versions::Context::Dotted(_)) {
         bail!(
             "the key has a value that you have not read, and with this cluster's versioning a \
@@ -240,19 +262,30 @@ fn check_blind_write(connect: &ConnectArgs, client: &mut Client, key: &Key) -> R
     Ok(())
 }
 
-/// Reads the key. Returns a context with which a put replaces all current siblings, and whether the
-/// key has a value. With `needs_owner`, it fails if only fallbacks have answered, because the context
+/// What the read before a write has found.
+struct Present {
+    /// The context with which a put replaces all current siblings.
+    context: versions::Context,
+    has_value: bool,
+    /// Whether a delete has nothing to write.
+    is_missing: bool,
+}
+
+/// Reads the key. With `needs_owner`, it fails if only fallbacks have answered, because the context
 /// would then miss the owners' values.
-fn read_context(
+fn read_key(
     connect: &ConnectArgs,
     client: &mut Client,
     key: &Key,
     needs_owner: bool,
-) -> Result<(versions::Context, bool)> {
-    match connect.get(client, key)? {
+) -> Result<Present> {
+    let read = connect.get(client, key)?;
+    let (has_value, is_missing) = (!read.values().is_empty(), read.leaves_nothing_to_delete());
+    match read {
         read if read.misses_owners() && needs_owner => bail!("no owner of the key answered"),
-        client::Read::Found { context, .. } => Ok((context, true)),
-        client::Read::NotFound { context, .. } => Ok((context, false)),
+        client::Read::Found { context, .. } | client::Read::NotFound { context, .. } => {
+            Ok(Present { context, has_value, is_missing })
+        }
         client::Read::QuorumUnavailable { got, need } => {
             bail!("only {got} of {need} replicas answered")
         }

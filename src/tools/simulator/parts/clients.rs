@@ -29,7 +29,7 @@ pub(crate) struct Clients {
     /// page's user. They have the client number [`NO_CLIENT`].
     console: Line,
     /// The answers to the requests that were sent through `console`.
-    pub(crate) by_hand: Vec<(RequestId, Answer)>,
+    pub(crate) by_hand: Vec<(RequestId, Answer, Time)>,
     /// A log of all finished requests; `None` if this run keeps no such log.
     pub(crate) finished: Option<Vec<Finished>>,
 }

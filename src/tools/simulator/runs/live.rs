@@ -175,8 +175,9 @@ impl Live {
         self.world.ask_by_hand(node, key, operation)
     }
 
-    pub fn answers(&mut self) -> Vec<(RequestId, Answer)> {
-        std::mem::take(&mut self.world.clients.by_hand)
+    pub fn answers(&mut self) -> Vec<(RequestId, Answer, f64)> {
+        let answers = self.world.clients.by_hand.drain(..);
+        answers.map(|(id, answer, ended)| (id, answer, ended.ms())).collect()
     }
 
     /// Starts `load.clients` clients, which send `count` requests in total. Clients of an earlier

@@ -105,7 +105,7 @@ impl World {
         let id = self.ask_by_hand(0, name_of(key), operation);
         let end = self.now.after_ms(self.setup.load.timeout_ms as f64);
         while self.step(end) {
-            if let Some((_, answer)) =
+            if let Some((_, answer, _)) =
                 self.clients.by_hand.drain(..).find(|answered| answered.0 == id)
             {
                 return Some(answer);

@@ -114,7 +114,7 @@ impl World {
         let result = name_of_answer(&answer);
         let Some((client, waiting)) = self.clients.finish(id, result, self.now) else { return };
         self.counters.count(result);
-        let is_in_doubt = answer.is_in_doubt();
+        let (is_in_doubt, is_missing) = (answer.is_in_doubt(), answer.leaves_nothing_to_delete());
         let asking = &mut self.clients.all[client as usize];
         match (&waiting.asks, answer) {
             (Asks::Put(write), Answer::Stored { .. }) => {
@@ -153,10 +153,10 @@ impl World {
         }
         if let Asks::Get(_) = waiting.asks {
             let memory = self.clients.all[client as usize].memory.entry(waiting.key).or_default();
-            memory.is_just_read = !is_in_doubt;
+            memory.is_just_read = !(is_in_doubt || (is_missing && waiting.task == Task::Delete));
         }
         match (waiting.task, &waiting.asks) {
-            (Task::Delete, Asks::Get(_)) if is_in_doubt => self.go_on(client),
+            (Task::Delete, Asks::Get(_)) if is_in_doubt || is_missing => self.go_on(client),
             (Task::Update | Task::Put | Task::Delete, Asks::Get(_)) => {
                 self.put(client, waiting.key, waiting.task);
             }
@@ -355,7 +355,7 @@ mod tests {
         let stored = Answer::Stored { replicas: Replicas::default() };
         let nothing = nothing_found(world, vec![NodeId(0)], vec![]);
         assert_eq!(reply(world, nothing.clone()), Operation::Get);
-        assert!(matches!(reply(world, stored.clone()), Operation::Put { value: None, .. }));
+        assert!(sockets(world).calls.is_empty(), "there is nothing to delete");
         world.get(0, 0, Task::Get);
         reply(world, nothing);
         world.put(0, 0, Task::Blind);

@@ -58,7 +58,7 @@ impl World {
         for frame in frames.into_iter().filter(|frame| Notice::of(frame).is_none()) {
             let Frame::Reply { id, answer, .. } = frame else { continue };
             match self.clients.client_of(id) {
-                NO_CLIENT => self.clients.by_hand.push((id, answer)),
+                NO_CLIENT => self.clients.by_hand.push((id, answer, self.now)),
                 _ => self.answered(id, answer),
             }
         }

@@ -181,11 +181,11 @@ impl World {
         for (node, id) in asked {
             while !self.clients.by_hand.iter().any(|it| it.0 == id) && self.step(end) {}
             let answer = match self.clients.by_hand.iter().find(|it| it.0 == id) {
-                Some((_, Answer::Stored { .. })) => continue,
-                Some((_, Answer::Found { siblings, .. })) if siblings.iter().all(is_last) => {
+                Some((_, Answer::Stored { .. }, _)) => continue,
+                Some((_, Answer::Found { siblings, .. }, _)) if siblings.iter().all(is_last) => {
                     continue;
                 }
-                Some((_, answer)) => format!("{answer:?}"),
+                Some((_, answer, _)) => format!("{answer:?}"),
                 None => "no answer".into(),
             };
             let what =

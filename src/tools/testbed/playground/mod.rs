@@ -16,7 +16,7 @@ use dynamo_protocol::message::{Answer, Operation};
 use dynamo_server::gossip::Pace;
 use dynamo_simulator::live::LatestRing;
 use dynamo_transport::status::{Digests, Status, disagreements};
-use dynamo_udp::client::{Client, Key, Read};
+use dynamo_udp::client::{Client, Doubt, Key, PutError, Read};
 use dynamo_udp::config::{MAX_TIMEOUT_MS, NodeConfig};
 use dynamo_udp::faults::FaultConfig;
 use dynamo_udp::local::{self, MAX_LOCAL_NODES};
@@ -114,7 +114,8 @@ pub fn start(plan: &Plan, stop: &AtomicBool) -> Result<Box<dyn Running>> {
     let obey = move || {
         for change in asked {
             if let Err(error) = keeper.obey(&mut processes, change) {
-                locked(&keeper.answers).push((None, Err(format!("{error:#}"))));
+                let answer = Err(format!("{error:#}"));
+                locked(&keeper.answers).push(Reply { ticket: None, answer, ended_ms: 0.0 });
             }
         }
         drop((processes, folder));
@@ -253,7 +254,7 @@ impl Shared {
 
 fn ask(address: SocketAddr, key: &Key, operation: Operation) -> Result<Answer> {
     let mut client = Client::connect(&[address])?.server_driven();
-    let replicas = match operation {
+    let written = match operation {
         Operation::Get => {
             return Ok(match client.get(key)? {
                 Read::Found { siblings, context, replicas } => {
@@ -266,10 +267,17 @@ fn ask(address: SocketAddr, key: &Key, operation: Operation) -> Result<Answer> {
                 Read::TimedOut => anyhow::bail!("no answer in time"),
             });
         }
-        Operation::Put { context, value: Some(value) } => client.put(key, value, context)?,
-        Operation::Put { context, value: None } => client.delete(key, context)?,
+        Operation::Put { context, value: Some(value) } => client.put(key, value, context),
+        Operation::Put { context, value: None } => client.delete(key, context),
     };
-    Ok(Answer::Stored { replicas })
+    Ok(match written {
+        Ok(replicas) => Answer::Stored { replicas },
+        Err(PutError::Refused(refusal)) => Answer::Refused(refusal),
+        Err(PutError::MaybeApplied(Doubt::QuorumUnavailable { got, need })) => {
+            Answer::QuorumUnavailable { got, need }
+        }
+        Err(error) => return Err(error.into()),
+    })
 }
 
 impl Running for RealCluster {
@@ -322,11 +330,12 @@ impl Running for RealCluster {
 
     fn ask(&mut self, node: usize, key: Key, operation: Operation) -> Result<u64, String> {
         self.asked += 1;
-        let (ticket, shared) = (self.asked, Arc::clone(&self.shared));
+        let (ticket, shared, began) = (self.asked, Arc::clone(&self.shared), self.began);
         let address = locked(&shared.nodes)[node].address;
         thread::spawn(move || {
             let answer = ask(address, &key, operation).map_err(|error| error.to_string());
-            locked(&shared.answers).push((Some(ticket), answer));
+            let ended_ms = began.elapsed().as_secs_f64() * 1000.0;
+            locked(&shared.answers).push(Reply { ticket: Some(ticket), answer, ended_ms });
         });
         Ok(ticket)
     }

@@ -36,9 +36,10 @@ pub(super) struct Answers {
 /// The answer to a request, in words.
 #[derive(Clone, Default)]
 pub(crate) struct Answered {
-    /// The key of the request. Empty if there is no answer yet, or if the entry is not about a
-    /// request.
+    /// The key of the request. Empty if the entry is not about a request.
     pub key: String,
+    /// The node that was asked.
+    pub node: Option<usize>,
     /// A description of the request, such as `get cart at n2`.
     pub request: String,
     pub answer: String,
@@ -51,18 +52,21 @@ impl Answers {
     pub(super) fn give_up(&mut self, node: usize, now_ms: f64) {
         let lost = self.waiting.iter().filter(|(_, (row, _))| row.node == Some(node));
         let why = format!("n{node} went down; if this was a write, it may still appear later");
-        let replies = lost.map(|(ticket, _)| (Some(*ticket), Err(why.clone()))).collect();
-        self.take(replies, now_ms);
+        let reply =
+            |ticket| Reply { ticket: Some(ticket), answer: Err(why.clone()), ended_ms: now_ms };
+        let replies = lost.map(|(ticket, _)| reply(*ticket)).collect();
+        self.take(replies);
     }
 
-    pub(super) fn take(&mut self, replies: Vec<Reply>, now_ms: f64) {
-        for (ticket, answer) in replies {
+    pub(super) fn take(&mut self, replies: Vec<Reply>) {
+        for Reply { ticket, answer, ended_ms } in replies {
             let (mut row, request) = match ticket.map(|ticket| self.waiting.remove(&ticket)) {
                 Some(Some(asked)) => asked,
                 Some(None) => continue,
                 None => (Row::default(), "the cluster".into()),
             };
-            let key = row.key.clone();
+            let (key, node) = (row.key.clone(), row.node);
+            let is_missing = answer.as_ref().is_ok_and(Answer::leaves_nothing_to_delete);
             let has_read = answer.as_ref().is_ok_and(|answer| self.remember(&key, answer));
             let is_before_delete = ticket.is_some_and(|ticket| self.before_delete.remove(&ticket));
             let deleting_node = if is_before_delete { row.node } else { None };
@@ -70,10 +74,14 @@ impl Answers {
             let (answer, values) = in_words(answer);
             if ticket.is_some() {
                 row.value = row.value.or((!values.is_empty()).then(|| values.join(", ")));
-                self.finished.push(Row { took_ms: to_microseconds(now_ms - row.at_ms), ..row });
+                self.finished.push(Row { took_ms: to_microseconds(ended_ms - row.at_ms), ..row });
             }
-            self.show(Answered { key: key.clone(), request, answer, values });
+            self.show(Answered { key: key.clone(), node, request, answer, values });
             match deleting_node {
+                Some(node) if is_missing => {
+                    self.just_read.remove(&key);
+                    self.drop_delete(node, &key, "there is nothing to delete");
+                }
                 Some(node) if has_read => self.due_deletes.push((node, key)),
                 Some(node) => self.drop_delete(node, &key, "the key could not be read first"),
                 None => {}
@@ -107,11 +115,13 @@ impl Answers {
     }
 
     pub(super) fn shown(&self) -> Vec<Answered> {
-        let waiting = self.waiting.values().rev().take(MAX_ANSWERS).map(|(_, request)| Answered {
-            request: request.clone(),
-            answer: "no answer yet".into(),
-            ..Answered::default()
-        });
+        let waiting =
+            self.waiting.values().rev().take(MAX_ANSWERS).map(|(row, request)| Answered {
+                key: row.key.clone(),
+                request: request.clone(),
+                answer: "no answer yet".into(),
+                ..Answered::default()
+            });
         waiting.chain(self.answered.iter().cloned()).collect()
     }
 }

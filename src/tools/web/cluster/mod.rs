@@ -54,7 +54,12 @@ pub trait Running: Send {
 
 /// The result of a request, as (request number, answer or error). If the number is `None`, the
 /// error is about a change to the cluster and not about a request.
-pub type Reply = (Option<u64>, Result<Answer, String>);
+pub struct Reply {
+    pub ticket: Option<u64>,
+    pub answer: Result<Answer, String>,
+    /// When the request has ended, on the clock of [`Snapshot::now_ms`].
+    pub ended_ms: f64,
+}
 
 /// An action that the user can apply to a cluster or to one of its nodes.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -131,7 +136,7 @@ struct Watched {
 impl Watched {
     fn look(&mut self) -> Snapshot {
         let mut sight = self.cluster.look();
-        self.answers.take(self.cluster.answers(), sight.now_ms);
+        self.answers.take(self.cluster.answers());
         act::send_deletes(self);
         for (number, node) in sight.nodes.iter_mut().enumerate().filter(|(_, node)| !node.is_up) {
             // The node is down. Its copies are unknown, because it may have lost its disk. It will

@@ -1,7 +1,7 @@
 //! Implements [`Running`] for a simulated cluster.
 
 use super::{Change, Finished, Plan, Reply, Running, Snapshot};
-use dynamo_protocol::ids::Key;
+use dynamo_protocol::ids::{Key, RequestId};
 use dynamo_protocol::message::Operation;
 use dynamo_simulator::live::Live;
 
@@ -69,7 +69,12 @@ impl Running for Simulated {
 
     fn answers(&mut self) -> Vec<Reply> {
         let answers = self.live.answers().into_iter();
-        answers.map(|(id, answer)| (Some(id.client.0), Ok(answer))).collect()
+        let reply = |(id, answer, ended_ms): (RequestId, _, _)| Reply {
+            ticket: Some(id.client.0),
+            answer: Ok(answer),
+            ended_ms,
+        };
+        answers.map(reply).collect()
     }
 
     fn load(&mut self, load: &dynamo_simulator::Load, count: u64) -> Result<(), String> {

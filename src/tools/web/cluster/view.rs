@@ -296,9 +296,13 @@ fn answers(id: u64, watched: &Watched, sight: &Snapshot) -> Markup {
     let is_newest = |place: usize, answer: &Answered| {
         shown[..place].iter().all(|newer| newer.key != answer.key)
     };
-    let is_there = |node: &NodeState| node.is_up && !node.is_paused && node.is_member;
-    let contact = sight.nodes.iter().position(is_there).unwrap_or(0);
-    let merge = |Answered { key, values, .. }: &Answered| {
+    let merge = |Answered { key, values, node, .. }: &Answered| {
+        // Ask the node that has answered the get, or else another one that reaches its peers.
+        let is_usable =
+            |node: &NodeState| node.is_up && node.is_member && !node.is_paused && !node.is_far;
+        let asked = node.filter(|node| sight.nodes.get(*node).is_some_and(is_usable));
+        let contact = asked.or_else(|| sight.nodes.iter().position(is_usable)).unwrap_or(0);
+        let all = if values.len() == 2 { "both" } else { "all" };
         let query = act(id, "ask").with("operation", "put").with("key", key);
         // Leave the input field empty if a value has control characters or invalid UTF-8. The field
         // cannot hold them, so submitting the form would store a changed value.
@@ -307,10 +311,10 @@ fn answers(id: u64, watched: &Watched, sight: &Snapshot) -> Markup {
         html! {
             form data-do=(query.with("replaces", "on").with("node", contact)) {
                 label {
-                    "The later write had not read the earlier one, so the store keeps both. Write one value for both: "
+                    "No write had read another, so the store keeps " (all) ". Write one value for " (all) ": "
                     input name="value" value=[both] maxlength="200";
                 }
-                " " button type="submit" { "Replace both" }
+                " " button type="submit" { "Replace " (all) }
             }
         }
     };

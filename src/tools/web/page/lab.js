@@ -10,6 +10,7 @@
 //   data-do=COMMAND     a button, or a form with more fields for the command, that does something
 //   data-at-once        such a form acts whenever a field changes; a file that is dropped goes into its field for files
 //   data-go=QUESTION    where a command leads to
+//   data-page           what a command shows in place of the page
 //   data-tick=QUESTION  asks again and again, with the milliseconds since the last time
 //   data-part           these elements of an answer replace those with the same id; all others stay
 //   data-field=NAME     a refusal that belongs to a field of the form
@@ -187,10 +188,17 @@ function notice(text) {
   setTimeout(() => place.remove(), 5000 + 60 * text.length);
 }
 
-// The fields of a form as a command takes them. A file becomes its text.
+function base64(file) {
+  return new Promise((resolve, onerror) => {
+    const onload = ({ target }) => resolve(target.result.split(",")[1] ?? "");
+    Object.assign(new FileReader(), { onload, onerror }).readAsDataURL(file);
+  });
+}
+
+// The fields of a form as a command takes them. A file becomes its bytes in Base64, so that the engine decodes it.
 async function written(form) {
   const fields = new URLSearchParams();
-  for (const [name, value] of new FormData(form)) fields.append(name, value instanceof File ? await value.text() : value);
+  for (const [name, value] of new FormData(form)) fields.append(name, value instanceof File ? await base64(value) : value);
   // The same file may be chosen again.
   for (const field of all("input[type=file]", form)) field.value = "";
   return fields;
@@ -198,8 +206,9 @@ async function written(form) {
 
 // Does what a button or a form says, and shows what has changed.
 async function act(element, form) {
-  // A double click must not start two clusters.
-  if (element.dataset.do.startsWith("!start") && element.hasAttribute("aria-busy")) return;
+  // A double click must not start two clusters, nor merge siblings twice.
+  const isOnce = element.dataset.do.startsWith("!start") || form?.closest("#replies");
+  if (isOnce && element.hasAttribute("aria-busy")) return;
   element.setAttribute("aria-busy", "true");
   const fields = form ? `&${await written(form)}` : "";
   // A part is not replaced while a field in it has the focus, so the reply would not appear.
@@ -210,8 +219,15 @@ async function act(element, form) {
   done += 1;
   const refusal = one(".refusal", answer);
   if (form) problems(form, answer);
-  if (refusal && !refusal.dataset.field) notice(refusal.textContent);
+  const isShown = form && all(".field", form).some((field) => field.dataset.name === refusal?.dataset.field);
+  if (refusal && !isShown) notice(refusal.textContent);
   merge(answer);
+  const page = one("[data-page]", answer);
+  if (page) {
+    nextTurn();
+    history.pushState(null, "", `#${(shown = "")}`);
+    main.replaceChildren(page);
+  }
   const place = one("[data-go]", answer)?.dataset.go;
   if (place) location.hash = place;
 }

@@ -19,9 +19,11 @@ pub(crate) use world::fault_names;
 
 use crate::scenarios::{delay_links, reaching};
 use crate::{Query, Refusal, Work, check, verdict};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use dynamo_models::analyses::promises::words;
 use dynamo_models::check::{Ahead, Conclusion, Finder};
 use dynamo_models::scenario::Scenario;
-use dynamo_models::trace::{self, Found, Mismatch, TraceFile, replay_on_core};
+use dynamo_models::trace::{self, Found, Mismatch, Trace, TraceFile, replay_on_core};
 use maud::{Markup, html};
 use world::{Origin, World, places};
 
@@ -54,6 +56,12 @@ pub(crate) fn page(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusal
             h1 { (verdict) }
             (check::list(&verdicts, &world.scenario, &|_| None))
             @if class == "open" && matches!(world.from, Origin::Suite | Origin::Text) { (delay_links(&world.link)) }
+            @if let ("open", Origin::Promise { promise, faults, .. }) = (class, &world.from) {
+                @let count = faults.iter().map(|(_, times)| times).sum::<u8>().max(1);
+                p { "A terminal has no such limit: " code {
+                    "dynamo promises " (words::flags(&world.link.cluster()?)) " --faults " (count) " --show " (promise)
+                } }
+            }
             @if let Some(property) = world.property.filter(|_| verdicts.is_empty()) { p { (property.meaning()) } }
             @for mechanism in &world.reaches {
                 p {
@@ -117,6 +125,8 @@ pub(crate) fn export(query: &Query) -> Result<String, Refusal> {
     let run = world.replay(query)?;
     Ok(match query.get("format") {
         Some("json") => TraceFile::of(&run).to_json(),
+        // A change or a bound in the link is not in the text that the user wrote.
+        Some("toml") if query.has("with") || query.has("delays") => world.scenario.to_bare_toml(),
         Some("toml") => check::text(&world.editor())?,
         Some("svg") => trace::svg::diagram(&run),
         _ => trace::text::text(&run),
@@ -126,20 +136,24 @@ pub(crate) fn export(query: &Query) -> Result<String, Refusal> {
 /// The first bytes of a node's journal file (`dynamo_udp::journal::format::MAGIC`).
 const JOURNAL: &str = "dynamo journal";
 
-/// Opens a trace file or a scenario file, and redirects the page to a run. A trace comes from
+/// Opens a trace file or a scenario file, and redirects the page to a run. The field `file`
+/// has the file's bytes in Base64. A trace comes from
 /// `dynamo trace --save` or from the player, and is first replayed on the protocol core. A scenario
 /// may come from `dynamo audit --from`; the page then shows a shortest run that violates one of its
 /// guarantees.
 pub(crate) fn open(query: &Query) -> Result<Markup, Refusal> {
     let missing = if query.has("file") { "The file is empty." } else { "Choose a file." };
-    let text = query.get("file").ok_or_else(|| Refusal::new(missing))?;
-    if text.starts_with(JOURNAL) {
+    let bytes = BASE64_STANDARD.decode(query.get("file").ok_or_else(|| Refusal::new(missing))?)?;
+    if bytes.starts_with(JOURNAL.as_bytes()) {
         return Err(Refusal::new(
             "This is the journal of a node. `dynamo audit JOURNALS --from STEP --key KEY --save FILE` writes what the \
              nodes held at that step: open that file here.",
         ));
     }
-    if !text.trim_start().starts_with('{') {
+    let text = &dynamo_text_files::decode(&bytes)
+        .map_err(|why| Refusal::new(format!("This file cannot be read: {why}.")))?;
+    let traces = TraceFile::all_in(text);
+    if traces.is_err() && !text.trim_start().starts_with('{') {
         // The text is not JSON, so treat it as a scenario. If it cannot be parsed, go to the page
         // `check`, whose scenario editor shows the error.
         let page = if Scenario::parse(text, "this file").is_ok() { "run" } else { "check" };
@@ -150,18 +164,39 @@ pub(crate) fn open(query: &Query) -> Result<Markup, Refusal> {
             "This is not a trace file, or it is damaged: {why}. `dynamo trace NAME --save FILE` writes one."
         ))
     };
-    let traces = TraceFile::all_in(text).map_err(|error| refuse(&error))?;
-    let file = traces.into_iter().next().ok_or_else(|| refuse(&"it holds no run"))?;
-    let run = match replay_on_core(&file) {
-        Ok(run) => run,
-        Err(ref mismatch @ Mismatch::OtherVersion { ref stored_steps, .. }) => {
-            return Ok(html! { p.refusal { (difference(mismatch)) } pre { (stored_steps) } });
-        }
-        Err(mismatch) => return Err(Refusal::new(difference(&mismatch))),
-    };
+    let mut runs = Vec::new();
+    for file in traces.map_err(|error| refuse(&error))? {
+        runs.push(match replay_on_core(&file) {
+            Ok(run) => run,
+            Err(ref mismatch @ Mismatch::OtherVersion { ref stored_steps, .. }) => {
+                return Ok(html! { p.refusal { (difference(mismatch)) } pre { (stored_steps) } });
+            }
+            Err(mismatch) => return Err(Refusal::new(difference(&mismatch))),
+        });
+    }
+    match runs.as_slice() {
+        [] => Err(refuse(&"it holds no run")),
+        [run] => Ok(html! { div data-go=(link_of_saved(run)) {} }),
+        _ => Ok(html! {
+            div data-page {
+                h1 { "This file has " (runs.len()) " runs" }
+                ol {
+                    @for run in &runs {
+                        li { a href={ "#" (link_of_saved(run)) } {
+                            (run.model.scenario().title)
+                            @if let Some(property) = run.property { ": " (property) }
+                        } }
+                    }
+                }
+            }
+        }),
+    }
+}
+
+fn link_of_saved(run: &Trace) -> Query {
     let world = World::of_text(run.model.scenario().clone(), run.property);
     let world = world.reaching(run.reaches().iter().map(|&(mechanism, _)| mechanism).collect());
-    Ok(html! { div data-go=(world.link_to(&run, &places(&run))) {} })
+    world.link_to(run, &places(run))
 }
 
 /// Describes, in one sentence, the first difference between a trace file and its replay.

@@ -9,6 +9,7 @@
 //! In a different version of the protocol, the same numbers may select different actions. To detect
 //! that, a link has a checksum (the field `seal`) of all node states at the end of the run.
 
+use crate::promises::FORM_FIELDS;
 use crate::scenarios::reaching;
 use crate::{Query, Refusal, Work, scenarios};
 use dynamo_models::analyses::promises::{Promise, counterexample, smallest, words};
@@ -166,7 +167,12 @@ impl World {
             scenario.ok_or_else(|| Refusal::new("This guarantee has no such scenario."))?;
         let link = run.of_cluster(&cluster).with("promise", promise);
         let link = link.with("faults", fault_names(&faults)).with("world", index);
-        let asked = Query::new("promises").of_cluster(&cluster);
+        let (mut link, mut asked) = (link, Query::new("promises").of_cluster(&cluster));
+        for (field, carried) in FORM_FIELDS {
+            if let Some(value) = query.get(carried) {
+                (link, asked) = (link.with(carried, value), asked.with(field, value));
+            }
+        }
         let from = Origin::Promise { asked, promise, faults };
         Ok(World {
             scenario,

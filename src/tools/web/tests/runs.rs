@@ -2,6 +2,7 @@
 //! from the middle of a run.
 
 use super::{ask, asked, links, run_in};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use dynamo_models::trace::{TraceFile, replay_on_core};
 use dynamo_web::Query;
 
@@ -71,7 +72,7 @@ fn runs_are_saved_in_formats_that_others_read() {
 
 /// Opens a file with this content in the page, and returns the page's response.
 fn open(file: &str) -> String {
-    ask(&Query::new("!open").with("file", file).to_string())
+    ask(&Query::new("!open").with("file", BASE64_STANDARD.encode(file)).to_string())
 }
 
 #[test]
@@ -193,7 +194,12 @@ fn each_way_back_to_the_editor_has_the_text_as_it_was_typed() {
         assert_eq!(runs.len(), 3);
         for run in runs {
             let begin = Query::parse(&whole(&ask(&run))).without(&["seal"]).with("steps", "");
-            assert_eq!(saved(&begin.ask("export"), "toml"), ANY_DOWN);
+            let file = saved(&begin.ask("export"), "toml");
+            assert!(if editor.has("delays") {
+                file.contains("delays = 1")
+            } else {
+                file == ANY_DOWN
+            });
             let further = ["here", "ahead"].map(|it| run_in(&ask(&begin.ask(it).to_string())));
             for run in further.iter().chain([&run]) {
                 assert!(links(&ask(run)).contains(&editor.to_string()), "{run}");

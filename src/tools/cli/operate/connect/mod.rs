@@ -35,13 +35,11 @@ pub(crate) struct Sealing {
 
 #[derive(clap::Args)]
 pub(super) struct Contact {
-    /// Nodes to ask, one after the other until one answers
+    /// Nodes to ask, one after the other until one answers. Separate them with commas
     #[arg(
         long = "node",
         value_name = "ADDR",
-        num_args = 1..,
         value_delimiter = ',',
-        value_terminator = crate::END_OF_NODES,
         env = "DYNAMO_NODES",
         value_parser = host,
         default_values = NODES
@@ -231,7 +229,7 @@ impl ConnectArgs {
         self.context.is_none() && !self.no_context
     }
 
-    pub(super) fn contexts(&self, key: &str) -> Contexts {
+    pub(super) fn contexts(&self, key: &Key) -> Contexts {
         let hosts = self.contact.nodes.iter().map(Host::to_string).collect();
         Contexts::of_hosts(self.context.as_deref(), !self.no_context, hosts, key)
     }

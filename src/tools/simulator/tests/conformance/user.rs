@@ -91,6 +91,10 @@ impl User {
             Returned::Get(read) if self.step().is_put() => match read {
                 Ok(read) if failure_of(&read).is_none() && !read.is_in_doubt() => {
                     self.remember(&read, history);
+                    if read.leaves_nothing_to_delete() {
+                        self.has_just_read = false;
+                        return Next::End(Ending::Stored);
+                    }
                     self.send_write(history)
                 }
                 _ => Next::End(Ending::Refused),
