@@ -130,10 +130,6 @@ pub const VOUCHED: &str = "vouched";
 /// configuration.
 pub const STORE_ID: &str = "store-id";
 
-/// A key in [`Status::counters`] that appears in answers to [`Digests::Layout`]. A client of
-/// release 0.1.7 looks for this key before it sends the node a request with a consistency level.
-pub const LEVELS: &str = "levels";
-
 /// The keys in [`Status::counters`] for R and W from the node's configuration file. They appear in
 /// answers to [`Digests::Layout`].
 pub const FOUNDING_QUORUMS: [&str; 2] = ["founding-r", "founding-w"];

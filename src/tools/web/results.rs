@@ -23,20 +23,6 @@ const COLUMNS: [(Promise, &str); 7] = [
     (Promise::Converges, "Copies become equal without anti-entropy"),
 ];
 
-/// Each entry has a report's name, and the names of former reports that are now sections of it.
-/// This table keeps saved links to the former names working.
-const FORMER_NAMES: [(&str, &[&str]); 9] = [
-    ("audit", &["replay", "histories"]),
-    ("checker", &["build", "large", "workers"]),
-    ("guarantees", &["four-replicas", "five-replicas", "falsifier"]),
-    ("mutation", &["new-mistakes", "regions"]),
-    ("operations", &["replacement", "soak", "membership"]),
-    ("pbs", &["answers"]),
-    ("performance", &["growth", "steps"]),
-    ("proofs", &["refinement"]),
-    ("simulation", &["torture"]),
-];
-
 fn reports() -> impl Iterator<Item = (&'static str, &'static str)> {
     REPORTS.files().filter_map(|file| {
         let name = file.path().to_str()?.strip_suffix(".md").filter(|it| *it != "README")?;
@@ -148,8 +134,6 @@ fn short(fault: Fault) -> &'static str {
 
 pub(crate) fn report(query: &Query) -> Result<Markup, Refusal> {
     let name = query.get("name").unwrap_or_default();
-    let merged = FORMER_NAMES.iter().find(|(_, former)| former.contains(&name));
-    let name = merged.map_or(name, |(report, _)| *report);
     let found = reports().find(|(known, _)| *known == name);
     let (_, text) =
         found.ok_or_else(|| Refusal::new(format!("There is no report called {name:?}.")))?;

@@ -13,8 +13,8 @@ use dynamo_protocol::versions::Versioning;
 use dynamo_transport::cluster::CLUSTER_NAME;
 use dynamo_transport::codec::Frame;
 use dynamo_transport::status::{
-    CUT_OFF, DISK_FULL, DOTTED, DROPS, Digests, FOUNDING_QUORUMS, INDEXING, KEPT_DISKS, LEVELS,
-    LOST_DISK, Members, REFILLS_ALL, RIVAL, STORE_ID, Status, UNCONFIRMED, VOUCHED, moved_to,
+    CUT_OFF, DISK_FULL, DOTTED, DROPS, Digests, FOUNDING_QUORUMS, INDEXING, KEPT_DISKS, LOST_DISK,
+    Members, REFILLS_ALL, RIVAL, STORE_ID, Status, UNCONFIRMED, VOUCHED, moved_to,
 };
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -230,7 +230,6 @@ impl Server {
                 .iter()
                 .chain(states.into_iter().filter(|(_, is)| *is).map(|(name, _)| (name, 1)))
                 .chain(store_id.map(|id| (STORE_ID, id)))
-                .chain((asked.digests == Digests::Layout).then_some((LEVELS, 1)))
                 .chain((asked.digests == Digests::Layout).then_some((DOTTED, has_dots.into())))
                 .chain(quorums.filter(|_| asked.digests == Digests::Layout))
                 .map(|(name, value)| (name.into(), value))

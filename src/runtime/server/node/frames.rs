@@ -78,9 +78,7 @@ impl Server {
         if view.version > 0 && !self.trusts(address) {
             self.endpoint.admit_guest(address);
         }
-        if !self.watch_rival(from, view, &message) {
-            return;
-        }
+        self.watch_rival(from, view, &message);
         if let Message::AnyLayout(AnyLayout::Forward(request)) = &message {
             self.repeat_answer(request.id, Asker::Forwarder(from), address);
             self.endpoint.counters.count("forwarded-puts");

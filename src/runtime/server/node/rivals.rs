@@ -2,8 +2,7 @@
 //! The cluster is then split into two sides, and `dynamo status` reports that.
 //!
 //! A split heals as soon as the sides exchange messages, because one of the two layouts wins. The
-//! split lasts if messages pass in only one direction, or if the losing side runs an old release
-//! that cannot adopt the winning layout.
+//! split lasts if messages pass in only one direction.
 
 use super::Server;
 use dynamo_protocol::ids::NodeId;
@@ -18,25 +17,18 @@ const MAX_RIVALS: usize = 64;
 /// How long after its last message a peer with a competing layout is still reported.
 const REMEMBER_FOR: Duration = Duration::from_secs(10);
 
-/// The minimum interval at which a peer's losing membership is passed to the core. The core answers
-/// with the winning membership. A peer of an old release cannot adopt it, and may answer with its
-/// own again. Without this limit, the two nodes would exchange messages at full speed forever.
-const ANSWER_EVERY: Duration = Duration::from_millis(100);
-
 #[derive(Debug)]
 pub(super) struct Rival {
     view: View,
     heard: Duration,
-    answered: Option<Duration>,
 }
 
 pub(super) type Rivals = BTreeMap<NodeId, Rival>;
 
 impl Server {
     /// Records whether the message shows that `from` uses a layout that competes with this node's
-    /// layout. Returns false if the message must be dropped, because it repeats a losing membership
-    /// within `ANSWER_EVERY`.
-    pub(super) fn watch_rival(&mut self, from: NodeId, view: View, message: &Message) -> bool {
+    /// layout.
+    pub(super) fn watch_rival(&mut self, from: NodeId, view: View, message: &Message) {
         let (mine, now) = (self.node.view(), self.now.at);
         let loses = |theirs: &Membership| {
             self.node
@@ -49,17 +41,12 @@ impl Server {
             && View::default().is_before(&mine);
         let earlier = self.rivals.remove(&from).filter(|it| it.view == view && view != mine);
         if !is_loser && !is_beside && earlier.is_none() {
-            return true;
+            return;
         }
-        let answered = earlier.and_then(|it| it.answered).filter(|at| now < *at + ANSWER_EVERY);
         if self.rivals.len() == MAX_RIVALS {
             self.rivals.pop_first();
         }
-        self.rivals.insert(
-            from,
-            Rival { view, heard: now, answered: answered.or(is_loser.then_some(now)) },
-        );
-        !is_loser || answered.is_none() || self.is_replaying()
+        self.rivals.insert(from, Rival { view, heard: now });
     }
 
     /// Returns the peers that have recently used a different layout with the same version number as

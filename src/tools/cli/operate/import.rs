@@ -189,7 +189,7 @@ impl Loader {
                 objects.extend(draft.into_object().map(|object| (key.clone(), object)));
             }
         }
-        Ok(self.cluster.import(&objects)?)
+        self.cluster.import(&objects)
     }
 
     fn count(&mut self, key: &Key, effect: LineEffect) {
