@@ -75,9 +75,8 @@ pub const MAX_VOTE: usize = 16 * 1024;
 /// The maximum total size of the keys in one vote on removing tombstones, in bytes.
 pub(crate) const MAX_VOTE_BYTES: usize = 1024 * 1024;
 
-/// The size of the keys of the removed tombstones that an owner remembers, in bytes. The owner
-/// estimates it from the length of the newest key. Without this limit, reaping long keys would free
-/// only a part of their memory.
+/// The maximum total size of the keys of the removed tombstones that an owner remembers, in bytes.
+/// Without this limit, reaping long keys would free only a part of their memory.
 pub(crate) const MAX_REMOVED_BYTES: usize = 4 * MAX_VOTE_BYTES;
 
 /// After a layout change, a node cleans up in steps. Each step checks at most this many objects and

@@ -17,7 +17,8 @@ fn main() -> ExitCode {
         Ok("manual") => manual::main(),
         Ok(name) => dynamo::main_with(Detector { skips_the_silent: name == "mistake" }),
         Err(_) => {
-            let tests: [(&str, fn(&Path)); 3] = [
+            type Test = fn(&Path);
+            let tests: [(&str, Test); 3] = [
                 ("a_mistake_is_found_and_replayed_everywhere", found_and_replayed),
                 ("the_program_of_the_manual_checks_and_simulates", program_of_the_manual),
                 ("a_verb_that_knows_only_the_shipped_protocol_refuses", refused_verbs),

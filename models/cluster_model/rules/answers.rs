@@ -122,13 +122,12 @@ impl ClusterModel {
         let script = &mut *run.clients[client];
         script.memory.insert(waiting.key, memory);
         script.waiting = None;
-        let (step, is_needless) =
-            (script.done.into(), reads_first && answer.leaves_nothing_to_delete());
-        if is_needless && let Some(delete) = self.plan().put(client, step) {
+        let is_needless = reads_first && answer.leaves_nothing_to_delete();
+        if is_needless && let Some(delete) = self.plan().put(client, script.done.into()) {
             run.ghost.note_needless(delete);
         }
         if !reads_first || failure.is_some() || is_needless {
-            let ends_session = self.plan().ends_session(client, step, answer);
+            let ends_session = self.plan().ends_session(client, script.done.into(), answer);
             self.end_step(run, client, failure, ends_session);
         }
         Some(answered)

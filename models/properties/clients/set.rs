@@ -21,7 +21,8 @@ pub(super) struct Set {
     /// `false` for a remove, and its line in the history.
     open: BTreeMap<u64, (Name, bool, u64)>,
     sessions: BTreeMap<Name, Session>,
-    /// The elements with an acknowledged add that no remove can follow. A read need not look at an
+    /// The elements that a read must return, because no remove so far can have undone their last add.
+    /// A read need not look at an
     /// element that it does not return, unless the element is here, or its session watches it.
     expected: BTreeSet<Name>,
 }
@@ -29,8 +30,9 @@ pub(super) struct Set {
 #[derive(Debug, Default)]
 struct Session {
     known: BTreeMap<Name, Known>,
-    /// The elements of which the session may have read something newer than each acknowledged remove.
-    /// For any other element, a read that lacks it is monotonic, and tells the session nothing new.
+    /// The elements whose absence from this session's next read may violate `monotonic-reads`. An
+    /// element leaves the set once an acknowledged remove was open at its `Known::seen`, because that
+    /// remove explains every later absence.
     watched: BTreeSet<Name>,
 }
 

@@ -136,6 +136,23 @@ fn a_panic_of_a_variant_is_a_finding_with_its_run() {
     }
 }
 
+#[test]
+fn a_panic_at_a_late_answer_is_not_pruned() {
+    let cluster = "nodes = 3, n = 3, r = 2, w = 2, anti-entropy = 'off'";
+    let asked = scenario(cluster, "put k@0", "expect = { no-lost-write = 'holds' }");
+    let check = Check::new(&asked).variant(|node, input| {
+        if let Input::Peer { message, .. } = &input
+            && message.is_answer()
+        {
+            assert!(message.request().is_none_or(|id| node.is_pending(id)), "a late answer");
+        }
+        node.handle(input)
+    });
+    let report = check.run().unwrap();
+    let trace = report.finding("no-panic").unwrap().trace.unwrap().to_string();
+    assert!(trace.contains("a late answer"), "{trace}");
+}
+
 /// Each replica acknowledges twice. With `counts_messages`, the coordinator takes the second
 /// acknowledgement for that of another replica.
 struct Twice {

@@ -10,10 +10,11 @@
 //! | up to an eighth into the reserve | writes to the keys that it has |
 //! | up to a quarter into the reserve | deletes of these keys |
 //!
-//! A delete takes memory until its tombstone is reaped, and then frees more than it took. So a full
-//! node can always be emptied: a delete that does not fit succeeds after the next reaping.
+//! A delete takes memory until its tombstone is reaped, and then frees more than it took. Tombstones
+//! may always take a sixteenth of the reserve, even if the budget has shrunk. So a delete that does
+//! not fit succeeds after the next reaping.
 
-use crate::storage::records::spell;
+use crate::storage::records::{OBJECT_TAG, TOMBSTONE_TAG, spell};
 use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::Key;
 use dynamo_protocol::message::{AnyLayout, Message, Operation, SameLayout};
@@ -35,18 +36,38 @@ const LEAF_ENTRY_BYTES: u64 = 40;
 
 /// Returns the memory that a node needs for a record whose name has `name_bytes`. An object also has
 /// an entry in a Merkle tree, whose leaves double when they grow.
-pub(crate) fn cost(name_bytes: usize, is_object: bool) -> u64 {
+fn cost(name_bytes: usize, is_object: bool) -> u64 {
     let name = name_bytes as u64;
     let in_tree = if is_object { (LEAF_ENTRY_BYTES + name) * 3 / 2 } else { 0 };
     // The allocator rounds each size up, by at most a quarter.
     ENTRY_BYTES + name * 5 / 4 + in_tree
 }
 
-/// Returns the memory that a node needs for the record `name`, without its content.
-pub fn cost_of(name: &RecordKey) -> u64 {
-    let mut bytes = 0;
-    spell(name, |part| bytes += part.len());
-    cost(bytes, matches!(name, RecordKey::Object(_)))
+/// The memory that a node needs for its records, without their content.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Counted {
+    pub bytes: u64,
+    /// The part of `bytes` that lists the tombstones.
+    pub(crate) tombstone_bytes: u64,
+}
+
+impl Counted {
+    /// Counts a record that is new or, if `exists` is false, has been removed.
+    pub fn count(&mut self, name: &RecordKey, exists: bool) {
+        let mut bytes = Vec::new();
+        spell(name, |part| bytes.extend(part));
+        self.count_name(bytes[0], bytes.len(), exists);
+    }
+
+    /// Like [`Counted::count`], for an encoded name with this first byte and this length.
+    pub(crate) fn count_name(&mut self, tag: u8, name_bytes: usize, exists: bool) {
+        let cost = cost(name_bytes, tag == OBJECT_TAG);
+        let change = |sum: u64| if exists { sum + cost } else { sum - cost };
+        self.bytes = change(self.bytes);
+        if tag == TOMBSTONE_TAG {
+            self.tombstone_bytes = change(self.tombstone_bytes);
+        }
+    }
 }
 
 /// The memory that a node may use in all.
@@ -73,7 +94,8 @@ impl Budget {
         (self.bytes / 8).clamp(MIN_QUEUE_BYTES, QUEUE_BYTES as u64) as usize
     }
 
-    /// The size at which the node commits its pending writes. Compaction can triple a batch.
+    /// The size at which the node commits its pending writes. It is a small part of the reserve,
+    /// because compaction adds the records that it moves to the same batch.
     pub fn batch_bytes(self) -> usize {
         self.queue_bytes() / 8
     }
@@ -83,16 +105,17 @@ impl Budget {
         (self.key_bytes().saturating_sub(counted) / 2).min(MAX_CACHE_BYTES)
     }
 
-    /// Returns the writes that fit beside keys of `counted` bytes. `before` is the previous result.
-    pub fn headroom(self, counted: u64, before: Headroom) -> Headroom {
+    /// Returns the writes that fit beside the `counted` records. `before` is the previous result.
+    pub fn headroom(self, counted: Counted, before: Headroom) -> Headroom {
         let (keys, eighth) = (self.key_bytes(), self.reserve_bytes() / 8);
         // A node that refuses new keys needs a margin to accept them again, because the measured
         // budget varies a little.
         let margin = if before == Headroom::AllWrites { 0 } else { eighth / 2 };
-        match counted.checked_sub(keys - margin) {
+        match counted.bytes.checked_sub(keys - margin) {
             None => Headroom::AllWrites,
             Some(beyond) if beyond < margin + eighth => Headroom::KnownKeys,
             Some(beyond) if beyond < margin + 2 * eighth => Headroom::Deletes,
+            Some(_) if counted.tombstone_bytes < eighth / 2 => Headroom::Deletes,
             Some(_) => Headroom::NoWrites,
         }
     }
@@ -168,10 +191,14 @@ mod tests {
     #[test]
     fn the_cache_gives_way_first_and_deletes_last() {
         let budget = Budget { bytes: 128 * MIB };
-        let states = [63, 64, 71, 72, 79, 80].map(|mib| budget.headroom(mib * MIB, AllWrites));
+        let counted =
+            |all, tombstones| Counted { bytes: all * MIB, tombstone_bytes: tombstones * MIB };
+        assert_eq!(budget.headroom(counted(100, 3), NoWrites), Deletes);
+        let states =
+            [63, 64, 71, 72, 79, 80].map(|mib| budget.headroom(counted(mib, 4), AllWrites));
         assert_eq!(states, [AllWrites, KnownKeys, KnownKeys, Deletes, Deletes, NoWrites]);
         assert_eq!([0, 48, 64].map(|mib| budget.cache_bytes(mib * MIB) / MIB), [32, 8, 0]);
-        let states = [59, 60, 72].map(|mib| budget.headroom(mib * MIB, NoWrites));
+        let states = [59, 60, 72].map(|mib| budget.headroom(counted(mib, 4), NoWrites));
         assert_eq!(states, [AllWrites, KnownKeys, Deletes]);
     }
 }

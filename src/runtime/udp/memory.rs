@@ -3,7 +3,7 @@
 //! The node decides by the bytes that it counts. The system's figure is only a last guard, for
 //! memory that other processes have taken or that the count has missed.
 
-use dynamo_server::memory::{Budget, Headroom};
+use dynamo_server::memory::{Budget, Counted, Headroom};
 use std::path::Path;
 
 /// With less memory left in the system, the node accepts only deletes. The limit is higher if a
@@ -33,8 +33,8 @@ impl Default for MemoryWatch {
 }
 
 impl MemoryWatch {
-    /// Measures the budget again. The node's keys take `counted` bytes.
-    pub(super) fn measure(&mut self, counted: u64) {
+    /// Measures the budget again, and then calls [`MemoryWatch::count`].
+    pub(super) fn measure(&mut self, counted: Counted) {
         let measure = || dynamo_memory::Memory::of_process(Path::new("/"));
         let mut memory = measure();
         // The system counts freed memory as used until the allocator gives it back.
@@ -57,8 +57,8 @@ impl MemoryWatch {
         MIN_LEFT_BYTES.max(self.budget.reserve_bytes() / 4)
     }
 
-    /// Decides which writes fit beside keys of `counted` bytes, and logs a change.
-    pub(super) fn count(&mut self, counted: u64) {
+    /// Decides which writes fit beside the `counted` records, and logs a change.
+    pub(super) fn count(&mut self, counted: Counted) {
         let guard = self.guard_bytes();
         let by_system = if self.left < guard / 4 {
             Headroom::NoWrites
@@ -68,7 +68,7 @@ impl MemoryWatch {
             Headroom::AllWrites
         };
         self.cache_bytes =
-            self.budget.cache_bytes(counted).min(self.left.saturating_sub(2 * guard));
+            self.budget.cache_bytes(counted.bytes).min(self.left.saturating_sub(2 * guard));
         let next = self.budget.headroom(counted, self.headroom).max(by_system);
         if std::mem::replace(&mut self.headroom, next) == next {
             return;
@@ -82,7 +82,7 @@ impl MemoryWatch {
         tracing::warn!(
             "the node's keys take {} of its {} MiB of memory, and {} MiB are left, so it refuses \
              {refused}; give it more memory, or delete keys",
-            counted >> 20,
+            counted.bytes >> 20,
             self.budget.bytes >> 20,
             self.left >> 20
         );

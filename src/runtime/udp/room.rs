@@ -87,12 +87,12 @@ impl Room {
     /// Compares the keys with the budget of memory. Also measures that budget and the free space, if
     /// the last measurement is old enough.
     pub(super) fn look(&mut self, folder: &Path, log: &Log<LogFiles>) {
-        self.memory.count(log.memory_bytes());
+        self.memory.count(log.memory());
         if self.looked.is_some_and(|looked| looked.elapsed() < LOOK_EVERY) {
             return;
         }
         self.looked = Some(Instant::now());
-        self.memory.measure(log.memory_bytes());
+        self.memory.measure(log.memory());
         // If the file system does not report its free space, the node notices a full disk only when
         // a write fails.
         if let Some(free_mib) = free_mib(folder) {

@@ -38,7 +38,10 @@ pub fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
     if let Ok(old) = std::fs::metadata(path) {
         // Only root can give a file away. Another user keeps at least the group.
         fchown(&fresh, Some(old.uid()), Some(old.gid()))
-            .or_else(|_| fchown(&fresh, None, Some(old.gid())))?;
+            .or_else(|_| fchown(&fresh, None, Some(old.gid())))
+            .map_err(|_| {
+                io::Error::other("only root or a member of its group can keep that group")
+            })?;
         fresh.as_file().set_permissions(old.permissions())?;
     }
     fresh.write_all(content)?;

@@ -2,7 +2,7 @@
 
 use super::Place;
 use super::records::{OBJECT_TAG, decode_key, spell};
-use crate::memory::cost;
+use crate::memory::Counted;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::store::RecordKey;
 use smallvec::SmallVec;
@@ -15,8 +15,8 @@ pub(super) struct Index {
     places: BTreeMap<Name, Place>,
     /// The total size of the current version of all records, in bytes.
     pub(super) live: u64,
-    /// The memory that the node needs for all records, in bytes.
-    pub(super) memory: u64,
+    /// The memory that the node needs for all records.
+    pub(super) memory: Counted,
     /// How many of the records are objects.
     pub(super) objects: u64,
     /// For each file, the total size of its records that are not outdated. Files without such
@@ -93,7 +93,11 @@ impl Name {
     }
 
     fn is_object(&self) -> bool {
-        self.head.0.to_be_bytes()[0] == OBJECT_TAG
+        self.tag() == OBJECT_TAG
+    }
+
+    fn tag(&self) -> u8 {
+        self.head.0.to_be_bytes()[0]
     }
 
     fn key(&self) -> RecordKey {
@@ -111,12 +115,12 @@ impl Index {
     pub(super) fn insert(&mut self, name: Name, place: Place) {
         self.live += place.bytes();
         *self.live_by_file.entry(place.file).or_default() += place.bytes();
-        let is_object = name.is_object();
+        let (is_object, tag) = (name.is_object(), name.tag());
         match self.places.insert(Name { created: self.era, ..name }, place) {
             Some(old) => self.release(old),
             None => {
                 self.objects += u64::from(is_object);
-                self.memory += cost(place.name.into(), is_object);
+                self.memory.count_name(tag, place.name.into(), true);
             }
         }
     }
@@ -139,7 +143,7 @@ impl Index {
         let Some(old) = self.places.remove(name) else { return false };
         self.release(old);
         self.objects -= u64::from(name.is_object());
-        self.memory -= cost(old.name.into(), name.is_object());
+        self.memory.count_name(name.tag(), old.name.into(), false);
         true
     }
 

@@ -133,8 +133,8 @@ impl<F: Files> Log<F> {
         self.is_buffered
     }
 
-    /// Returns the memory that the node needs for the records of this log, in bytes.
-    pub fn memory_bytes(&self) -> u64 {
+    /// Returns the memory that the node needs for the records of this log.
+    pub fn memory(&self) -> crate::memory::Counted {
         self.index.memory
     }
 

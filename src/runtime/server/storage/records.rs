@@ -30,7 +30,9 @@ use dynamo_protocol::versions::Versioning;
 
 const CHECKSUM_BYTES: usize = 4;
 
-pub(super) const OBJECT_TAG: u8 = 3;
+pub(crate) const OBJECT_TAG: u8 = 3;
+/// The first byte of the name of the record that lists a tombstone.
+pub(crate) const TOMBSTONE_TAG: u8 = 7;
 
 /// Appends a record's encoded name to `to`. Encoded names sort in the same order as [`RecordKey`].
 pub(crate) fn append_key(key: &RecordKey, to: &mut Vec<u8>) {
@@ -51,7 +53,7 @@ pub(crate) fn spell(key: &RecordKey, mut write: impl FnMut(&[u8])) {
         RecordKey::Counter(key) => named(4, &[&key.0]),
         RecordKey::Hint { home, key } => named(5, &[&home.0.to_be_bytes(), &key.0]),
         RecordKey::Refill => named(6, &[]),
-        RecordKey::Tombstone(key) => named(7, &[&key.0]),
+        RecordKey::Tombstone(key) => named(TOMBSTONE_TAG, &[&key.0]),
         RecordKey::Membership => named(9, &[]),
         RecordKey::Staged => named(10, &[]),
         RecordKey::Founding => named(11, &[]),

@@ -22,13 +22,14 @@ pub(super) fn update(folder: &Path, living: Option<Plan>, plan: &Plan) -> Result
         Some(living) => {
             dynamo_text_files::toml_text::read(&applied).unwrap_or(living).configs(folder)?
         }
-        None if applied.is_empty() => {
-            refuse_foreign_files(folder, plan)?;
-            // This file shows the next start that an interrupted one has written the nodes' files.
+        None => {
+            let interrupted = dynamo_text_files::toml_text::read::<Plan>(&applied).ok();
+            refuse_foreign_files(folder, plan, interrupted.map_or(0, |earlier| earlier.nodes))?;
+            // Save the plan before the nodes' files. If this start is interrupted, the next one then
+            // knows that it may overwrite them.
             write(&folder.join(APPLIED), &toml::to_string(plan)?)?;
             Vec::new()
         }
-        None => Vec::new(),
     };
     // Compute all edits first, and write them afterwards. A file that cannot be parsed then stops
     // the start before any existing file has been edited.
@@ -57,9 +58,10 @@ pub(super) fn update(folder: &Path, living: Option<Plan>, plan: &Plan) -> Result
     Ok(files)
 }
 
-/// Fails if the folder of a new cluster already has a file with the name of a node's file.
-fn refuse_foreign_files(folder: &Path, plan: &Plan) -> Result<()> {
-    for config in plan.configs(folder)? {
+/// Fails if the folder of a new cluster already has a file with the name of a node's file. The
+/// files of the first `own` nodes come from an interrupted start.
+fn refuse_foreign_files(folder: &Path, plan: &Plan, own: u16) -> Result<()> {
+    for config in plan.configs(folder)?.iter().skip(own.into()) {
         let file = folder.join(format!("{}.toml", config.name()));
         ensure!(
             !file.exists(),

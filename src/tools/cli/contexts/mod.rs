@@ -74,7 +74,8 @@ impl Contexts {
         mut nodes: Vec<String>,
         key: &Key,
     ) -> Contexts {
-        // No key of a command line has a zero byte, so the two forms cannot be confused.
+        // A key that is not UTF-8 is saved in hexadecimal after a zero byte. No key of a command line
+        // has a zero byte, so that text is no other key.
         let key =
             &String::from_utf8(key.0.clone()).unwrap_or_else(|_| format!("\0{}", hex(&key.0)));
         nodes.sort();

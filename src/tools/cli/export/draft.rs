@@ -20,7 +20,8 @@ pub(crate) struct Draft {
     kept: Values,
     /// The merge of the objects that change the key.
     written: Object,
-    /// The merge of all objects that must be sent, also of those that only some owners may lack.
+    /// The object to send. Besides `written`, it has the exported objects that the get has already
+    /// found, because an owner that did not answer the get may lack them.
     outgoing: Option<Object>,
     is_known: bool,
 }

@@ -21,7 +21,8 @@ use std::process::ExitCode;
 /// List the keys that have a value, in sorted order.
 ///
 /// The list includes every key that at least W nodes had stored before the command began and is not deleted while it
-/// runs. At most W-1 nodes may be down. A file or a pipe gets each key byte for byte.
+/// runs. At most W-1 nodes may be down. A file or a pipe gets each key byte for byte. Pass it
+/// to another command after `--`, because it may begin with a dash.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 done, 1 too few nodes answer, or a key needs --json, 64 bad usage or input.

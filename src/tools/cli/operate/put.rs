@@ -57,7 +57,7 @@ pub(crate) struct PutArgs {
 /// The command reads the key, and removes the values that it finds. After a `dynamo get` of the key
 /// in this terminal, it refuses to remove a value that this get has not shown. With --context, it
 /// removes only the values of that get. A concurrent write stays as a sibling. With dotted
-/// versions, it writes nothing for a key that was never written.
+/// versions and without --context, it writes nothing for a key that was never written.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 stored or not found, 1 refused, or the outcome is unknown, 64 bad usage or input.

@@ -4,12 +4,12 @@
 use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::Key;
 use dynamo_protocol::store::RecordKey;
-use dynamo_server::memory::{Budget, Headroom, cost_of};
+use dynamo_server::memory::{Budget, Counted, Headroom};
 
 #[derive(Clone, Debug)]
 pub(crate) struct CountedMemory {
     budget: Budget,
-    counted: u64,
+    counted: Counted,
     headroom: Headroom,
     /// Whether the core is handling an input whose writes fit.
     fits: bool,
@@ -18,15 +18,19 @@ pub(crate) struct CountedMemory {
 impl CountedMemory {
     /// A memory of `bytes` for a node that has the records `names`.
     pub(crate) fn new<'a>(bytes: u64, names: impl Iterator<Item = &'a RecordKey>) -> CountedMemory {
-        let (budget, counted) = (Budget { bytes }, names.map(cost_of).sum());
+        let (budget, mut counted) = (Budget { bytes }, Counted::default());
+        for name in names {
+            counted.count(name, true);
+        }
         let headroom = budget.headroom(counted, Headroom::AllWrites);
         CountedMemory { budget, counted, headroom, fits: false }
     }
 
     /// Counts a write of the record `name`, which existed before or not, and exists now or not.
     pub(crate) fn count(&mut self, name: &RecordKey, existed: bool, exists: bool) {
-        self.counted += cost_of(name) * u64::from(exists);
-        self.counted -= cost_of(name) * u64::from(existed);
+        if existed != exists {
+            self.counted.count(name, exists);
+        }
     }
 
     /// Decides whether the writes of `input` fit. `is_stored` says whether the node has a key.
