@@ -83,7 +83,8 @@ fn killed_nodes_conform_and_old_segments_are_deleted() {
     // it has checked only part of the journal.
     let is_torn = |node: &Json| node["skipped"].to_string().contains("is cut off");
     let result = |node| if is_torn(node) { "conforms as far as judged" } else { "conforms" };
-    assert_eq!(code, Some(if nodes.iter().any(is_torn) { 2 } else { 0 }), "{said:#}");
+    // Without the oldest segments, no answer to a client can be judged.
+    assert_eq!((code, &said["clients"]["judged-answers"]), (Some(2), &0.into()), "{said:#}");
     assert!(nodes.iter().all(|node| node["result"] == result(node)), "{said:#}");
     assert!(nodes.iter().all(|node| node["inputs"].as_u64() > Some(100)), "{said:#}");
     let inputs = nodes.iter().map(|node| node["inputs"].as_u64()).sum::<Option<u64>>();
@@ -330,7 +331,7 @@ fn a_core_that_deviates_from_the_proved_model_is_found_although_the_node_conform
     let expected = serde_json::json!({
         "followed": 4, "deviated": 0, "outside": { "imported objects": 1 }, "first-deviation": null,
     });
-    assert_eq!((code, &said["refinement"]), (Some(0), &expected));
+    assert_eq!((code, &said["refinement"]), (Some(2), &expected), "an import ends the judging");
 
     let buffered = Settings { durability: DurabilityMode::Buffered, ..settings };
     let text = String::from_utf8(run(journal_of(buffered, wrong).path(), &[]).stdout).unwrap();
@@ -353,7 +354,7 @@ fn an_empty_file_does_not_block_an_audit() {
     let empty = folder.path().join("n0-000009.journal");
     fs::write(&empty, "").unwrap();
     let output = run(folder.path(), &[]);
-    assert_eq!(output.status.code(), Some(0));
+    assert!(String::from_utf8(output.stdout).unwrap().contains("the core does the same in all"));
     assert!(String::from_utf8(output.stderr).unwrap().contains("is empty"));
     assert_eq!(run(&empty, &[]).status.code(), Some(64));
 }

@@ -3,7 +3,6 @@
 
 mod detector;
 #[allow(unreachable_pub)] // The file is the text of the manual.
-#[path = "../docs/variant.rs"]
 mod manual;
 
 use detector::Detector;

@@ -222,7 +222,7 @@ fn the_linearizability_tester_notices_a_lost_tombstone() {
     let scenario = |faults| {
         parsed(&format!(
             "cluster = {{ nodes = 2, n = 1, r = 1, w = 1, anti-entropy = 'off', reap = 'on' }}
-            client = [{{ steps = ['delete k@0'] }}]
+            client = [{{ steps = ['delete-blind k@0'] }}]
             faults = {{ {faults} }}
             expect = {{ linearizable = 'holds' }}"
         ))

@@ -147,7 +147,7 @@ fn each_kind_of_work_needs_its_timer() {
         ("n=2", "put k@0", "[faults] crashes=1 disk-check='on'", Timer::Verify, "the check"),
         ("n=1", "put k@0", join, Timer::Settle, "the leftover"),
         ("n=2", "put k@0", "[faults] disk-losses=1", Timer::Exchange(NodeId(0)), "the refill"),
-        ("n=2 reap='on'", "delete k@0", "", Timer::Reap, "the tombstone"),
+        ("n=2 reap='on'", "delete-blind k@0", "", Timer::Reap, "the tombstone"),
         ("n=2", "put k@0", "[faults] suspicions=1", Timer::Retry(NodeId(1)), "the suspicion"),
         (
             "n=2 anti-entropy='on'",

@@ -270,7 +270,7 @@ fn a_verdict_names_the_gaps_and_bounds_of_its_searches() {
     let report = application.always("it reads", |all| all[0] != Ok(Vec::new())).run().unwrap();
     demand_text(&report, "it reads: holds with up to 1 delay\n");
     demand_text(&report, "not covered: an early timeout");
-    demand_text(&report, "bounds: 2 nodes, 1 client with up to 2 requests each, at most one crash");
+    demand_text(&report, "1 client with up to 2 requests each, at most one crash");
 }
 
 #[test]

@@ -74,8 +74,8 @@ fn plain(scenario: &Scenario) -> Option<BTreeSet<String>> {
 fn abstracted(scenario: &Scenario, sought: Sought) -> (Verdict, Option<Method>) {
     let model = ClusterModel::new(&scenario.clone().seeking(sought)).unwrap().with_history();
     let strategy = Strategy { first_states: 0, ..Limits::default().into() };
-    let decision = decide(&model, &[Property::Linearizable], strategy, &mut |_| true);
-    (decision.verdict(Property::Linearizable), decision.method(Property::Linearizable))
+    let decision = decide(&model, &[Property::NotTheOutcome], strategy, &mut |_| true);
+    (decision.verdict(Property::NotTheOutcome), decision.method(Property::NotTheOutcome))
 }
 
 #[test]
@@ -119,7 +119,7 @@ fn the_outcomes_are_those_of_the_unreduced_model() {
             let model = ClusterModel::new(&scenario.clone().seeking(Sought::Line(index))).unwrap();
             let Ok(abstraction) = Abstraction::of(&model.with_history()) else { continue };
             let done = abstraction.in_memory(
-                &[Property::Linearizable],
+                &[Property::NotTheOutcome],
                 false,
                 Limits::default(),
                 &mut |_| true,
@@ -211,7 +211,7 @@ fn assert_in_abstraction(scenario: &Scenario, line: &str) {
     let mut scenario = scenario.clone();
     scenario.set_outcomes([(ClientOutcome::parse(line, &scenario).unwrap(), true)]);
     let model = ClusterModel::new(&scenario.seeking(Sought::Line(0))).unwrap().with_history();
-    let (asked, limits) = ([Property::Linearizable], Limits::default());
+    let (asked, limits) = ([Property::NotTheOutcome], Limits::default());
     let done = Abstraction::of(&model).unwrap().in_memory(&asked, false, limits, &mut |_| true);
     assert!(
         !done.refuted.is_empty(),

@@ -60,6 +60,10 @@ impl Leaf {
         let count = count + u64::from(hash.is_some()) - u64::from(!old.is_empty());
         self.replace(old, hash.map(|hash| (key, hash)));
         self.replace(COUNT_AT..first, Some(count));
+        // Removing keys must free their memory, or a full node would stay full.
+        if hash.is_none() && self.0.len() < self.0.capacity() / 2 {
+            self.0.shrink_to_fit();
+        }
     }
 
     /// Replaces the byte range `old` with the encoding of `new`. If `new` is `None`, removes the

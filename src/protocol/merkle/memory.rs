@@ -114,7 +114,8 @@ impl Subtree {
                 if hash.is_none() && is_leaf(self.count, LEAF_MAX, &path) {
                     let mut all = Leaf::default();
                     self.copy_into(&mut all);
-                    self.content = Content::Leaf(all);
+                    // The clone has no spare capacity, so that a removal takes no more memory.
+                    self.content = Content::Leaf(all.clone());
                 }
             }
         }

@@ -184,11 +184,28 @@ pub struct Server<S: ?Sized = dyn Store> {
 impl<S: Store> Server<S> {
     /// Wraps a core that has been started, and takes its first step. Before that step, `locate` gives
     /// the server the resolved addresses of host names.
-    pub fn start(boot: Boot<S>, locate: impl FnOnce(&mut Server<S>)) -> Server<S> {
-        let Boot { about, started, mut random, now, secrets, socket, first_step, .. } = boot;
-        let Boot { cluster_name, store_id, has_lost_disk, .. } = boot;
-        let has_lost_disk = has_lost_disk || started.has_lost_disk();
-        let Started { node, kind, effects } = started;
+    pub fn start(mut boot: Boot<S>, locate: impl FnOnce(&mut Server<S>)) -> Server<S> {
+        let (secrets, socket, first_step) = (boot.secrets.take(), boot.socket, boot.first_step);
+        let effects = std::mem::take(&mut boot.started.effects);
+        let mut server = Server::assemble(boot);
+        server.perform_start(effects);
+        if let Some(socket) = socket {
+            server.book.listen(socket);
+        }
+        if let Some((secrets, seed)) = secrets {
+            server.encrypt(secrets, seed);
+        }
+        locate(&mut server);
+        if let FirstStep::CheckDisk(life, latest) = first_step {
+            server.step(Input::Verify { life, latest });
+        }
+        server
+    }
+
+    fn assemble(boot: Boot<S>) -> Server<S> {
+        let Boot { about, started, mut random, now, cluster_name, store_id, .. } = boot;
+        let has_lost_disk = boot.has_lost_disk || started.has_lost_disk();
+        let Started { node, kind, .. } = started;
         let About { me, config, founders, lengths, pace, queue_bytes } = about;
         // Delay the first gossip by a random time, so that nodes that were started together do not
         // all gossip at the same moment.
@@ -200,10 +217,10 @@ impl<S: Store> Server<S> {
         let timeout = Duration::from_millis(lengths.request_timeout_ms);
         let detector = Detector::new(timeout, random.next_u64(), now.at);
         endpoint.uploads = Some(Vec::new());
-        let is_replay = matches!(first_step, FirstStep::Replay);
+        let is_replay = matches!(boot.first_step, FirstStep::Replay);
         endpoint.demands_stamps = config.protocol().name().is_some() && !is_replay;
         endpoint.limit_delays(lengths.request_timeout_ms, lengths.reap_ms, config.settings().reap);
-        let mut server = Server {
+        Server {
             me,
             config,
             endpoint,
@@ -251,19 +268,7 @@ impl<S: Store> Server<S> {
             scans: scans::Scans::default(),
             observed: Observed::default(),
             node,
-        };
-        server.perform_start(effects);
-        if let Some(socket) = socket {
-            server.book.listen(socket);
         }
-        if let Some((secrets, seed)) = secrets {
-            server.encrypt(secrets, seed);
-        }
-        locate(&mut server);
-        if let FirstStep::CheckDisk(life, latest) = first_step {
-            server.step(Input::Verify { life, latest });
-        }
-        server
     }
 
     /// Performs the `effects` of the core's start.
