@@ -51,7 +51,7 @@ fn the_tightest_group_says_what_is_available() {
         ("sys/fs/cgroup/memory.stat", format!("slab_reclaimable {}", 300 * MIB)),
     ];
     assert_eq!(machine("0::/", &files), Some(400 * MIB * 3 / 4), "memory.high, and slab");
-    let limits = [("proc/self/limits", format!("Max data size {} unlimited bytes", 132 * MIB))];
+    let limits = [("proc/self/limits", format!("Max data size {} unlimited bytes", 164 * MIB))];
     assert_eq!(machine("0::/", &limits), Some(100 * MIB * 3 / 4), "ulimit -d");
     let files = [
         ("sys/fs/cgroup/memory/memory.limit_in_bytes", bytes(512)),

@@ -42,15 +42,22 @@ impl Memory {
         let code_and_stacks = size("VmSize:").saturating_sub(size("VmData:"));
         let [address_space, data] = own_limits(root);
         let for_data = address_space.map(|limit| limit.saturating_sub(code_and_stacks));
-        // These limits also count what the allocator has reserved and not filled yet.
         let in_process = for_data.into_iter().chain(data).min();
-        let in_process = in_process.map(|limit| limit.saturating_sub(used + AREA_BYTES));
+        let in_process = in_process.map(|limit| usable(limit).saturating_sub(used));
         Some(Memory { used, left: in_process.into_iter().chain(in_system(root)).min()? })
     }
 }
 
 /// Under a limit of its own, the process lets its allocator reserve areas of this size.
 pub const AREA_BYTES: u64 = 32 << 20;
+
+/// Returns how much of its own `limit` the process can fill. Such a limit also counts what the allocator
+/// has only reserved. The allocator begins with two areas, and needs room for two to align a new one.
+/// Memory outside its areas is used so badly that the process would soon abort.
+fn usable(limit: u64) -> u64 {
+    let at_first = limit.saturating_sub(AREA_BYTES).min(2 * AREA_BYTES);
+    limit.saturating_sub(2 * AREA_BYTES).max(at_first)
+}
 
 /// Whether this process runs under `ulimit -v` or `ulimit -d`.
 pub fn has_own_limit() -> bool {
