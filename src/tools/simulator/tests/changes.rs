@@ -31,8 +31,11 @@ fn changes_and_faults_lose_nothing_and_every_change_ends() {
 fn every_procedure_happens_and_ends_with_a_whole_cluster() {
     // Only a few runs remove tombstones (reaping) for long enough to pass the last assertion. The
     // short seed ranges of the quick test are chosen to contain such runs.
-    for (file, seeds) in [("procedures.toml", 72..84), ("reaping.toml", 60..72)] {
-        let all = safe_runs(&read(file), sample(seeds, 0..1_000));
+    for (file, seeds) in [("procedures.toml", 120..132), ("reaping.toml", 60..72)] {
+        // A delete of a key that was never written leaves no tombstone, so the load must write more.
+        let mut simulation = read(file);
+        (simulation.load.clients, simulation.load.keys) = (8, 120);
+        let all = safe_runs(&simulation, sample(seeds, 0..1_000));
         let has_own_test = |name: &&str| {
             ["pair", "restart", "restore-snapshot", "restore-all", "late-mount"].contains(name)
         };
