@@ -1,7 +1,6 @@
 //! Lets the model checker and the proofs look inside a node, and forget parts of its state.
 
 pub use crate::node::base::Flag;
-pub use crate::node::base::entries::read_first;
 pub use crate::node::base::suffice;
 pub use crate::node::pages::{Heading, expects_in_page, headings};
 pub use crate::node::progress::{Layouts, OpenRequest, Progress};

@@ -325,9 +325,7 @@ decisions! {
     "stamp": "raised", StampAsGiven = "as-given";
 
     // Canaries: each of the wrong choices below makes some test fail, which shows that the test can
-    // fail. They are not listed in the museum of known bugs. Some of them are also how older
-    // releases behave, so `dynamo audit` selects those when it replays the journal of such a
-    // release (`LATER_DECISIONS` in the journal's `format.rs`).
+    // fail. They are not listed in the museum of known bugs.
 
     // Correct: a node that sends its copies to another owner (a refill) uses large pages, and omits
     // keys that are created after the refill began. The scan for removable tombstones omits new

@@ -134,6 +134,18 @@ fn a_changed_trace_is_refused_with_its_step() {
     assert!(said.contains("has a trace of format 1"), "{said}");
 }
 
+/// The digests of format 2 omit a part of each node, so only the actions of such a file count.
+#[test]
+fn an_old_trace_replays_and_says_that_its_digests_were_not_compared() {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/traces/old-numbering.json");
+    for verb in ["replay --on model", "trace"] {
+        let output = Command::new(BINARY).args(verb.split(' ')).arg(&path).output().unwrap();
+        assert_eq!(output.status.code(), Some(0), "{verb}: {output:?}");
+        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(said.contains("digests were not compared"), "{verb}: {said}");
+    }
+}
+
 /// This trace from release 0.1.0 shows a split cluster. The current protocol core heals that split,
 /// so the trace can no longer be replayed.
 #[test]

@@ -5,7 +5,6 @@
 
 pub mod level;
 
-use crate::encoding::Extended;
 use crate::ids::NodeId;
 use crate::message::Replicas;
 use crate::quorum::level::Demand;
@@ -30,26 +29,23 @@ pub struct Tally {
     homes: BTreeMap<NodeId, NodeId>,
 }
 
-/// How many answers a quorum needs: one number, or two if a layout change alters the quorum size.
+/// How many answers a quorum needs in the current layout, and how many in the next one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Need(Extended<[u8; 2]>);
+pub struct Need([u8; 2]);
 
 impl Need {
     pub fn of_layouts(current: u8, next: u8) -> Need {
-        if current == next { next.into() } else { Need(Extended::More([current, next])) }
+        Need([current, next])
     }
 
     fn in_layout(self, index: usize) -> u8 {
-        match self.0 {
-            Extended::Byte(need) => need,
-            Extended::More(needs) => needs[index.min(1)],
-        }
+        self.0[index.min(1)]
     }
 }
 
 impl From<u8> for Need {
     fn from(need: u8) -> Need {
-        Need(Extended::Byte(need))
+        Need([need; 2])
     }
 }
 

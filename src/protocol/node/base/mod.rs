@@ -5,7 +5,7 @@
 mod coordinators;
 mod copies;
 mod counts;
-pub(crate) mod entries;
+mod entries;
 mod flags;
 mod indexes;
 pub(crate) mod levels;
@@ -33,17 +33,25 @@ use crate::message::{Answer, Message};
 use crate::policy::{Policy, Wrong};
 use crate::store::{Durability, Indexes, Record, RecordKey, Store};
 use crate::versions::Incarnation;
+use alloc::borrow::Cow;
 use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
 use indexes::Sweep;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// The size in bytes of each value that the model checker writes, such as `v1`.
 const MODEL_VALUE_BYTES: usize = 2;
 
-/// The in-memory fields of `Base` as owned values, for decoding. [`Base::volatile`] returns the
-/// same fields as references.
-pub(crate) type Volatile = (NodeId, Option<Incarnation>, BTreeSet<NodeId>, Option<Sweep>);
+/// The part of a node's memory that [`Base`] holds. Each field is the one of `Base` with that name.
+#[derive(PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct BaseMemory<'a> {
+    id: NodeId,
+    incarnation: Option<Incarnation>,
+    suspects: Cow<'a, BTreeSet<NodeId>>,
+    silent: Cow<'a, BTreeSet<NodeId>>,
+    sweep: Cow<'a, Option<Sweep>>,
+    is_unconfirmed: bool,
+}
 
 /// The state that all mechanisms of a node share.
 #[derive(Clone, Debug)]
@@ -71,34 +79,29 @@ pub(crate) struct Base<S: ?Sized = dyn Store> {
 impl<S: Store> Base<S> {
     pub(crate) fn new(config: Arc<Config>, id: NodeId, store: S) -> Base<S> {
         let is_unconfirmed = Flag::Unconfirmed.is_in(&store, id);
-        Base::recall(config, store, (id, None, BTreeSet::new(), None), is_unconfirmed)
+        let (incarnation, suspects, silent, sweep) = Default::default();
+        let memory = BaseMemory { id, incarnation, suspects, silent, sweep, is_unconfirmed };
+        Base::recall(config, store, memory)
     }
 
     /// Rebuilds a `Base` from a snapshot of its in-memory state and from its store. It reads only
     /// the membership record from the store. It is also used to replay a journal (a recorded run),
     /// whose checkpoint contains no other record.
-    pub(crate) fn recall(
-        config: Arc<Config>,
-        store: S,
-        (id, incarnation, suspects, sweep): Volatile,
-        is_unconfirmed: bool,
-    ) -> Base<S> {
+    pub(crate) fn recall(config: Arc<Config>, store: S, memory: BaseMemory) -> Base<S> {
         let known = match store.get(&RecordKey::Membership) {
             Some(Record::Membership(membership)) => Some(membership),
             _ => None,
         };
-        let rings = Rings::new(&config, id, known);
-        let (silent, effects) = Default::default();
         Base {
+            rings: Rings::new(&config, memory.id, known),
             config,
-            id,
-            incarnation,
-            suspects,
-            silent,
-            sweep,
-            rings,
-            is_unconfirmed,
-            effects,
+            id: memory.id,
+            incarnation: memory.incarnation,
+            suspects: memory.suspects.into_owned(),
+            silent: memory.silent.into_owned(),
+            sweep: memory.sweep.into_owned(),
+            is_unconfirmed: memory.is_unconfirmed,
+            effects: Effects::default(),
             store,
         }
     }
@@ -260,10 +263,29 @@ impl<S: ?Sized> Base<S> {
         effects
     }
 
-    /// Returns this layer's in-memory state, which a crash loses. Used to compare and hash nodes.
-    pub(crate) fn volatile(&self) -> impl Serialize + Eq + core::hash::Hash + '_ {
-        // The caches are left out: they are computed from `store`, which is compared separately.
-        let Base { id, incarnation, suspects, sweep, .. } = self;
-        (id, incarnation, suspects, sweep)
+    /// Returns this layer's part of the node's memory.
+    pub(crate) fn memory(&self) -> BaseMemory<'_> {
+        // The pattern names every field, so that a new field does not compile until it is added.
+        // `rings` follows from the store, and `effects` is empty between inputs.
+        let Base {
+            id,
+            incarnation,
+            suspects,
+            silent,
+            sweep,
+            is_unconfirmed,
+            rings: _,
+            effects: _,
+            config: _,
+            store: _,
+        } = self;
+        BaseMemory {
+            id: *id,
+            incarnation: *incarnation,
+            suspects: Cow::Borrowed(suspects),
+            silent: Cow::Borrowed(silent),
+            sweep: Cow::Borrowed(sweep),
+            is_unconfirmed: *is_unconfirmed,
+        }
     }
 }

@@ -127,13 +127,6 @@ impl Tape {
         byte
     }
 
-    /// Consumes the next byte if it equals `tag`, and returns whether it did.
-    fn skips(&mut self, tag: u8) -> bool {
-        let is_next = self.turn.get(self.at) == Some(&tag);
-        self.at += usize::from(is_next);
-        is_next
-    }
-
     fn decode<T: DeserializeOwned>(&mut self) -> Option<T> {
         let left = self.turn.get(self.at..)?;
         let (value, rest) = postcard::take_from_bytes(left).ok()?;
@@ -231,12 +224,10 @@ impl Store for RecordedStore {
         tape.or_note(answer).flatten()
     }
 
-    fn skim(&self, from: Bound<&RecordKey>) -> Option<(RecordKey, Option<Record>)> {
-        if !self.0.borrow_mut().skips(NAME) {
-            return dynamo_protocol::inspect::read_first(self, from);
-        }
+    fn skim(&self, _: Bound<&RecordKey>) -> Option<(RecordKey, Option<Record>)> {
         let mut tape = self.0.borrow_mut();
-        let answer: Option<Option<RecordKey>> = tape.decode();
+        let answer: Option<Option<RecordKey>> =
+            if tape.byte() == Some(NAME) { tape.decode() } else { None };
         Some((tape.or_note(answer)??, None))
     }
 

@@ -17,8 +17,6 @@
 //! - `END`, and the xxh3 of all writes and effects of the input.
 
 use dynamo_protocol::config::Config;
-use dynamo_protocol::door::Input;
-use dynamo_protocol::ids::ClientId;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::policy::Policy;
 use dynamo_protocol::ring::Layout;
@@ -28,12 +26,12 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The input that stands for [`Input::Stop`] in a journal. It cannot be confused with a real
-/// `Input::Clock`, because no real clock reaches this value.
-pub(super) const STORED_STOP: Input = Input::Clock { latest: ClientId(u64::MAX) };
-
 /// The first bytes of a journal file. They include the format's version number.
-pub const MAGIC: &[u8] = b"dynamo journal 1\n";
+pub const MAGIC: &[u8] = b"dynamo journal 2\n";
+
+/// The first bytes of a journal file of format 1. Its frames and its [`Header`] are as described
+/// here, but this core cannot decode the node's memory or re-execute the inputs.
+pub(crate) const MAGIC_OF_FORMAT_1: &[u8] = b"dynamo journal 1\n";
 
 /// The hash of the protocol core's source code in this build.
 pub const CORE: &str = env!("DYNAMO_CORE");
@@ -60,19 +58,8 @@ pub(crate) const ROOM: u8 = 5;
 /// The tag of a `Store::is_full` that returned true.
 pub(crate) const FULL: u8 = 6;
 /// The tag of a `Store::skim`, a scan that needs only the name of the next record. That name
-/// follows, as an `Option`. Versions up to 0.1.2 did not use this tag and read the whole record.
+/// follows, as an `Option`.
 pub(crate) const NAME: u8 = 7;
-
-/// The design decisions (switches of the protocol) that are missing from the journal headers of
-/// older versions. Each pair has the decision's name and the choice that those versions
-/// implemented.
-const LATER_DECISIONS: [(&str, &str); 5] = [
-    ("new-keys", "chased"),
-    ("forgotten-counter", "vouches"),
-    ("moving-fallback", "dropped"),
-    ("restored-counters", "kept"),
-    ("first-fallback", "next-on-ring"),
-];
 
 /// Identifies the node that wrote a journal, and holds its configuration.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -142,9 +129,6 @@ impl Header {
     /// switch that this build does not know.
     pub fn config(&self) -> Option<Arc<Config>> {
         let mut policy = Policy::default();
-        for (decision, earlier) in LATER_DECISIONS {
-            policy.choose(decision, earlier);
-        }
         if !self.policy.iter().all(|(decision, choice)| policy.choose(decision, choice)) {
             return None;
         }

@@ -7,7 +7,6 @@
 //! undo. If an iteration has neither a put nor a write, its record is buffered for a short time
 //! ([`crate::journal::files`]).
 
-use super::format::STORED_STOP;
 use crate::journal::files::Files;
 use crate::journal::format::{
     ABSENT, Checkpoint, END, FRAME_BYTES, FULL, NAME, NEXT, PRESENT, ROOM, SAME, TURN_BYTES, encode,
@@ -145,7 +144,7 @@ impl Tape {
             input,
             Input::Client { request: Request { operation: Operation::Put { .. }, .. }, .. }
         );
-        encode(if *input == Input::Stop { &STORED_STOP } else { input }, &mut self.turn);
+        encode(input, &mut self.turn);
     }
 
     fn end(&mut self, effects: &Effects) {

@@ -4,7 +4,6 @@
 pub use crate::journal::answers::Mismatch;
 pub use crate::journal::observer::Step;
 
-use super::format::STORED_STOP;
 use crate::journal::answers::{Content, RecordedStore};
 use crate::journal::format::{Checkpoint, Header, TURN_BYTES};
 use crate::journal::known::RecordCache;
@@ -110,9 +109,7 @@ impl Replay {
         if tape.is_at_end() {
             return Ok(None);
         }
-        let input = tape
-            .begin::<Input>()
-            .map(|input| if input == STORED_STOP { Input::Stop } else { input });
+        let input = tape.begin::<Input>();
         let missing = match &input {
             Some(Input::Start(start)) => self.starts(*start),
             Some(_) => None,

@@ -48,6 +48,10 @@ impl<R: Read, I: Iterator<Item = (String, io::Result<R>)>> Run<I, R> {
     fn enter(&mut self) -> Option<Result<(), Skipped>> {
         let (name, from) = self.segments.next()?;
         let entered = from.map_err(SkipReason::Io).and_then(Segment::open).and_then(|segment| {
+            if !segment.is_of_this_format {
+                self.replay = None;
+                return Err(SkipReason::OtherCore(segment.header.core));
+            }
             let skipped = match &mut self.replay {
                 Some(replay) => replay.enter(&segment.header, &segment.checkpoint)?,
                 None => {

@@ -1,6 +1,8 @@
 //! Reads one file (*segment*) of a node's journal.
 
-use crate::journal::format::{CORE, Checkpoint, FRAME_BYTES, Header, MAGIC, TURN_BYTES};
+use crate::journal::format::{
+    CORE, Checkpoint, FRAME_BYTES, Header, MAGIC, MAGIC_OF_FORMAT_1, TURN_BYTES,
+};
 use std::io::{self, Read};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -56,6 +58,8 @@ pub struct Segment<R> {
     pub header: Header,
     /// The node's state at the start of the segment.
     pub checkpoint: Checkpoint,
+    /// Whether the file has the format that this version writes. Only then can it be re-executed.
+    pub is_of_this_format: bool,
     from: R,
     at: u64,
 }
@@ -78,7 +82,8 @@ impl<R: Read> Segment<R> {
     pub fn open(mut from: R) -> Result<Segment<R>, SkipReason> {
         let mut magic = Vec::new();
         from.by_ref().take(MAGIC.len() as u64).read_to_end(&mut magic)?;
-        if magic != MAGIC {
+        let is_of_this_format = magic == MAGIC;
+        if !is_of_this_format && magic != MAGIC_OF_FORMAT_1 {
             return Err(SkipReason::NotAJournal);
         }
         let mut at = MAGIC.len() as u64;
@@ -86,7 +91,7 @@ impl<R: Read> Segment<R> {
         let header = serde_json::from_slice(&header).map_err(|_| SkipReason::NotAJournal)?;
         let checkpoint = frame(&mut from, &mut at)?.ok_or(SkipReason::CutOff(at))?;
         let checkpoint = postcard::from_bytes(&checkpoint).map_err(|_| SkipReason::NotAJournal)?;
-        Ok(Segment { header, checkpoint, from, at })
+        Ok(Segment { header, checkpoint, is_of_this_format, from, at })
     }
 
     /// Reads the next iteration; `None` at the end.

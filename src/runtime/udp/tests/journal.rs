@@ -11,9 +11,10 @@ use dynamo_protocol::settings::Settings;
 use dynamo_protocol::store::RecordKey;
 use dynamo_protocol::versions::{Epoch, Incarnation, Stamp};
 use dynamo_udp::journal::files::Files;
-use dynamo_udp::journal::format::Header;
+use dynamo_udp::journal::format::{Header, MAGIC};
 use dynamo_udp::journal::recorder::{self, Recorder};
 use dynamo_udp::journal::run::{Event, Run};
+use dynamo_udp::journal::segment::SkipReason;
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;
@@ -162,4 +163,15 @@ fn a_journal_whose_folder_is_deleted_says_so() {
     let _ = host.node.handle(Input::Mark);
     let ended = recorder::end_turn(&mut host.node, 1 << 40, host.commits + 1);
     assert_eq!(ended.unwrap_err().to_string(), "its file was deleted");
+}
+
+#[test]
+fn a_journal_of_format_1_opens_and_is_of_another_version() {
+    let folder = tempfile::tempdir().unwrap();
+    Host::start(folder.path(), Default::default(), BOOTSTRAP).work(2);
+    let file = fs::read_dir(folder.path()).unwrap().next().unwrap().unwrap().path();
+    let whole = fs::read(&file).unwrap();
+    fs::write(&file, [b"dynamo journal 1\n", &whole[MAGIC.len()..]].concat()).unwrap();
+    let [Event::Skipped(skipped)] = &events(folder.path())[..] else { panic!("it is re-executed") };
+    assert!(matches!(skipped.why, SkipReason::OtherCore(_)), "{skipped:?}");
 }

@@ -12,7 +12,7 @@ use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::Scenario;
 use dynamo_models::search::panics;
 use dynamo_models::stateright::{ActorCluster, Encodes, Explorer, ExplorerError, listen};
-use dynamo_models::trace::{Trace, replay_with};
+use dynamo_models::trace::Trace;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -115,7 +115,7 @@ impl ExploreArgs {
         };
         let (mut scenario, saved) = if crate::unused::is_trace(name) {
             self.question.refuse_members("a saved run")?;
-            let saved = replay_with(&trace::read(name)?, &crate::program::protocol())?;
+            let saved = trace::replay_file(name)?;
             (saved.model.scenario().clone(), Some(saved))
         } else {
             (scenario_or_bug(name, &self.question)?, None)

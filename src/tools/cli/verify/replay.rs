@@ -5,7 +5,7 @@ use crate::{program, table};
 use anyhow::{Context as _, bail};
 use dynamo_models::cluster_model::{Action, ClusterModel};
 use dynamo_models::scenario::{Batches, Scenario};
-use dynamo_models::trace::json::{FORMAT, READABLE_FORMATS};
+use dynamo_models::trace::json::{DIGESTS_NOT_COMPARED, FORMAT, READABLE_FORMATS};
 use dynamo_models::trace::{Mismatch, Trace, TraceFile, replay_with};
 use dynamo_protocol::ids::NodeId;
 use dynamo_testbed::replay::{Venue, replay};
@@ -64,6 +64,8 @@ struct Replayed {
     /// The command that repeats a random run.
     command: Option<String>,
     steps: usize,
+    /// Whether the digests in the file were compared with the model.
+    has_compared_digests: bool,
     /// For each place of replay (model, simulator or real nodes): how long the replay took, or why
     /// it stopped.
     results: Vec<(Venue, Result<Duration, ReplayFailure>)>,
@@ -135,7 +137,9 @@ pub(crate) fn run(args: ReplayArgs) -> anyhow::Result<ExitCode> {
         let replayed = Replayed::new(command, file, &venues, &binary, args.step);
         meter.suspend(|| match args.json {
             true => say(replayed.json()),
-            false if count == 1 || !replayed.is_equal() => say(replayed.text()),
+            false if count == 1 || !replayed.is_equal() || !replayed.has_compared_digests => {
+                say(replayed.text())
+            }
             false => Ok(()),
         })?;
         meter.inc(1);
@@ -234,8 +238,9 @@ impl Replayed {
                 vec![(Venue::Model, Err(ReplayFailure { error: error.into(), unsupported: None }))]
             }
         };
+        let (steps, has_compared_digests) = (file.steps.len(), file.has_comparable_digests());
         let (title, property) = (file.scenario.title, file.property);
-        Replayed { title, property, command, steps: file.steps.len(), results }
+        Replayed { title, property, command, steps, has_compared_digests, results }
     }
 
     fn is_equal(&self) -> bool {
@@ -255,6 +260,9 @@ impl Replayed {
         }
         for (venue, result) in &self.results {
             let result = match result {
+                Ok(_) if *venue == Venue::Model && !self.has_compared_digests => {
+                    "every action is possible".into()
+                }
                 Ok(_) => "after every step, every node is as in the model".into(),
                 Err(ReplayFailure { unsupported: Some(why), .. }) => format!("unsupported: {why}"),
                 Err(failure) if failure.steps_of_other_version().is_some() => {
@@ -263,6 +271,9 @@ impl Replayed {
                 Err(ReplayFailure { error, .. }) => format!("differs: {error:#}"),
             };
             text += &format!("  {:5}  {result}\n", venue.name());
+        }
+        if !self.has_compared_digests && self.steps_of_other_version().is_none() {
+            text += &format!("  {DIGESTS_NOT_COMPARED}\n");
         }
         if let Some(command) = &self.command {
             text += &format!("  again: {command}\n");
@@ -288,6 +299,7 @@ impl Replayed {
             "title": self.title,
             "property": self.property,
             "steps": self.steps,
+            "digests-compared": self.has_compared_digests,
             "old-rules": [],
             "stored-steps": self.steps_of_other_version().map(|steps| Vec::from_iter(steps.lines())),
             "command": self.command,

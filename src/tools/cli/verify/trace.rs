@@ -16,7 +16,8 @@ use dynamo_models::cluster_model::ModelError;
 use dynamo_models::scenario::remarks;
 use dynamo_models::scenario::{ClientOutcome, Fault, Mechanism, Property, Scenario};
 use dynamo_models::search::Progress;
-use dynamo_models::trace::{self, Found, Mismatch, TraceFile, replay_with};
+use dynamo_models::trace::json::DIGESTS_NOT_COMPARED;
+use dynamo_models::trace::{self, Found, Mismatch, Trace, TraceFile, replay_with};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -258,7 +259,7 @@ impl TraceArgs {
             "settings, budgets, --outcome, --with and --without need a scenario, not a trace file"
         );
         ensure!(self.bound.delays.is_none(), "--delays needs a scenario, not a trace file");
-        let run = replay_with(&read(file)?, &crate::program::protocol())?;
+        let run = replay_file(file)?;
         let Some(step) = self.from else { return Ok(Found::Trace(Box::new(run))) };
         let has_property = self.property.is_some() || !run.model.scenario().expect.is_empty();
         ensure!(has_property, "--from searches for violations, not for outcomes: add --property");
@@ -314,7 +315,13 @@ pub(super) fn or_stored_steps(result: anyhow::Result<ExitCode>) -> anyhow::Resul
     Ok(INCONCLUSIVE.into())
 }
 
-pub(super) fn read(path: &Path) -> anyhow::Result<TraceFile> {
-    let file = TraceFile::from_json(&super::read(path)?);
-    file.with_context(|| format!("{} is not a trace; write one with --save", path.display()))
+/// Reads a trace file, and replays it on the protocol of this program.
+pub(super) fn replay_file(path: &Path) -> anyhow::Result<Trace> {
+    let file = TraceFile::from_json(&super::read(path)?)
+        .with_context(|| format!("{} is not a trace; write one with --save", path.display()))?;
+    let run = replay_with(&file, &crate::program::protocol())?;
+    if !file.has_comparable_digests() {
+        eprintln!("{DIGESTS_NOT_COMPARED}");
+    }
+    Ok(run)
 }
