@@ -8,7 +8,6 @@ pub use crate::node::queries::{
     forget_confirmations, heard_of_peers, set_peers_behind, with_config,
 };
 pub use crate::node::reap::{Vote, votes};
-pub use crate::node::requests::forget::{forget_request, forget_spent_origins, has_spent_origin};
-pub use crate::node::requests::open::{has_read_other_requests, watch_requests};
+pub use crate::node::requests::open::{forget_request, has_read_other_requests, watch_requests};
 pub use crate::node::rollback::doubted_with;
 pub use crate::node::unfinished::{Unfinished, stale_cache, unfinished};

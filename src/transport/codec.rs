@@ -15,9 +15,7 @@
 //! cluster (`endpoint/stamps`). Version 9 also inverts the checksum. The checksum does not cover
 //! the version byte, so damage to that byte could otherwise turn one format into the other.
 //!
-//! Small frames for the same receiver can share one datagram, which [`decode_all`] reads. Shared
-//! datagrams go only to receivers that support them. A sender announces its support by setting bit
-//! 63 of its message ids (`SHARES`).
+//! Small frames for the same receiver can share one datagram, which [`decode_all`] reads.
 //!
 //! A datagram with `count` 0 is an [`Acknowledgement`] for the frame `message id`: `index` is the
 //! first missing piece, and the bits after the header stand for the pieces after it.
@@ -46,8 +44,6 @@ use std::sync::Arc;
 /// change inside [`Frame`] needs a new version. A new variant at the end of an enum does not.
 ///
 /// A node that cannot read a frame drops it, together with the later frames of its datagram.
-/// Release 0.1.7 drops the whole datagram. So in the release that adds a variant, send that variant
-/// in a datagram of its own.
 pub const FORMAT_VERSION: u8 = 8;
 
 /// The maximum size of a datagram, in bytes. QUIC requires network paths to carry 1200 bytes, so
@@ -70,13 +66,13 @@ pub const MAX_CLIENT_FRAME_BYTES: usize = 2 * 1024 * 1024;
 /// report as received.
 pub(crate) const ACKNOWLEDGED_AHEAD: u16 = 256;
 
-/// A sender sets this bit in its message ids to announce that it can read datagrams with several
-/// frames.
+/// A sender sets this bit in every message id. A node of release 0.2.0 sends several frames in one
+/// datagram only to peers that set it.
 pub(crate) const SHARES: u64 = 1 << 63;
 
-/// A sender sets this bit in its message ids to announce that it can read [`Frame::Outline`], which
-/// carries the hash of a large object in place of the object. Nodes of release 0.1.7 send that
-/// frame only to peers that set this bit.
+/// A sender sets this bit in every message id, too. A node of release 0.2.0 heeds the addressee of a
+/// frame only if its id has both bits (`endpoint/addressee.rs`). Without them, that node could apply
+/// a put that another node has applied already.
 pub(super) const OUTLINES: u64 = 1 << 62;
 
 /// The maximum number of frames in one datagram. This limits traffic amplification: one forged

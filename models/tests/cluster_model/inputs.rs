@@ -5,14 +5,12 @@ use dynamo_models::check::Gap;
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::Scenario;
 use dynamo_protocol::door::{Ambient, Input};
-use dynamo_protocol::inspect::forget_spent_origins;
 use dynamo_protocol::message::{AnyLayout, Message};
 use dynamo_protocol::versions::{Epoch, Stamp};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 const SCENARIO: &str = r#"
 format = 1
@@ -96,30 +94,4 @@ fn the_manual_names_each_gap() {
             "{gap:?}"
         );
     }
-}
-
-/// The abstraction forgets which node forwarded a put, once that put is answered. That is sound
-/// only if no later step reads this origin. The abstraction's own check looks only one step ahead,
-/// so this test checks all steps.
-#[test]
-fn no_step_reads_the_origin_of_an_answered_put() {
-    static COMPARED: AtomicUsize = AtomicUsize::new(0);
-    let faults = "faults = { drops = 2, timeouts = 1, duplicates = 1, full-disks = 1, suspicions = 1, repeated-puts = 1, total = 2 }
-        expect.no-lost-write = 'holds'";
-    let cluster = "nodes = 4, n = 2, r = 1, w = 1, read-repair = 'off', anti-entropy = 'off'";
-    let forwarded = crate::scenario(cluster, "put k@3", faults);
-    let check = crate::verdicts_only(&forwarded).variant(|node, input| {
-        let mut forgetful = node.clone();
-        forget_spent_origins(&mut forgetful);
-        COMPARED.fetch_add(usize::from(forgetful != *node), Ordering::Relaxed);
-        let effects = node.handle(input.clone());
-        assert_eq!(forgetful.handle(input), effects);
-        let mut after = node.clone();
-        forget_spent_origins(&mut after);
-        forget_spent_origins(&mut forgetful);
-        assert_eq!(forgetful, after);
-        effects
-    });
-    assert_eq!(check.run().unwrap().limited_by(), None);
-    assert!(COMPARED.load(Ordering::Relaxed) > 100);
 }

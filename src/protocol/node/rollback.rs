@@ -23,11 +23,6 @@
 //! forgotten dots that it issued. It also exchanges no copies with a neighbour until that neighbour
 //! answers, because an outdated copy could bring a deleted value back.
 //!
-//! Nodes of the project's first release have no rollback counters, and never answer the query. The
-//! node assumes that a neighbour runs that release, and stops asking it, if the neighbour sends
-//! other messages but has never sent a counter. The node keeps asking any other silent neighbour,
-//! whose answer is late or whose query was lost.
-//!
 //! A node that is started as new (bootstraps) asks too, but serves requests while it waits.
 //! If a neighbour stores a counter for it, the node has run before and has lost its disk.
 //!
@@ -72,9 +67,6 @@ pub(super) struct Check {
     /// The highest id that a client session could have had when the node started.
     latest: ClientId,
     silent: BTreeSet<NodeId>,
-    /// The neighbours that have not answered the query of this rollback check, but have sent other
-    /// messages since [`Timer::Verify`] last fired.
-    heard: BTreeSet<NodeId>,
     trust: Trust,
 }
 
@@ -82,7 +74,7 @@ impl Check {
     pub(super) fn unfinished(&self) -> Option<Unfinished> {
         // The check is unfinished work only while the node waits. After the timeout, the node asks
         // a silent neighbour again only when a message from that neighbour arrives.
-        let Check { trust, silent: _, heard: _, life: _, latest: _ } = self;
+        let Check { trust, silent: _, life: _, latest: _ } = self;
         (*trust == Trust::Waits).then_some(Unfinished::DiskCheck)
     }
 
@@ -137,8 +129,7 @@ impl Node {
         if trust == Trust::Waits {
             self.base.set(Timer::Verify, Delay::Request);
         }
-        let heard = BTreeSet::new();
-        self.check = Some(Check { life, latest, silent, heard, trust });
+        self.check = Some(Check { life, latest, silent, trust });
         self.ask_for_confirmation();
     }
 
@@ -170,12 +161,9 @@ impl Node {
     /// Whether to drop this message, because `from` has not yet answered this node's check for an
     /// old disk. The message shows that `from` is up, so this function also repeats the query.
     pub(super) fn must_ask(&mut self, from: NodeId, message: &Message) -> bool {
-        let Some(check) = self.check.as_mut().filter(|check| check.silent.contains(&from)) else {
+        let Some(check) = self.check.as_ref().filter(|check| check.silent.contains(&from)) else {
             return false;
         };
-        if check.heard.insert(from) && check.trust == Trust::Doubts {
-            self.base.set(Timer::Verify, Delay::Request);
-        }
         // Do not repeat the query in response to `News`, the message that carries a membership. If
         // this node is no longer a member, the peer answers every query with `News`, and the two
         // nodes would loop forever.
@@ -250,20 +238,13 @@ impl Node {
 
     /// Handles the timeout of the check for an old disk. The node starts to serve requests,
     /// although some neighbours have not answered.
-    ///
-    /// A neighbour may run an older release that cannot answer. The node assumes so, and stops
-    /// asking, if the neighbour sends other messages but has never sent a rollback counter.
     pub(super) fn verify_timer(&mut self) {
-        let Some(check) = self.check.as_mut().filter(|check| check.trust != Trust::Knows) else {
+        let Some(check) = self.check.as_mut().filter(|check| check.trust == Trust::Waits) else {
             return self.base.ignore(Ignored::Stale);
         };
-        let mut heard = core::mem::take(&mut check.heard);
-        heard.retain(|peer| self.base.store.get(&RecordKey::MarkOf(*peer)).is_none());
-        check.silent.retain(|peer| !heard.contains(peer));
-        if check.trust.weigh(Evidence::Timeout) {
-            self.base.replace_incarnation(check.life);
-            self.set_timers_again();
-        }
+        check.trust.weigh(Evidence::Timeout);
+        self.base.replace_incarnation(check.life);
+        self.set_timers_again();
     }
 
     /// Increases this node's rollback counters and sends them to its neighbours. Skips neighbours

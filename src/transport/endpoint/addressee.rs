@@ -22,8 +22,7 @@
 //! | 111 | node's tag   | counter |
 //! ```
 //!
-//! No other sender of any release sets all of the first three bits. Nodes up to the release
-//! 426f05fb ignore the tag.
+//! No other frame has all of the first three bits.
 
 use super::Endpoint;
 use crate::alias::INTRODUCTION;

@@ -1,10 +1,9 @@
 //! Records what an endpoint knows about the process at each remote address (a *contact*): whether
-//! it belongs to this cluster, and which features of the wire format it supports.
+//! it belongs to this cluster, and whether it addresses its frames.
 
 use super::Endpoint;
 use super::addressee::is_addressed;
 use super::stamps::Identity;
-use crate::codec::SHARES;
 use std::net::SocketAddr;
 
 /// The limit on the number of contacts. When it is reached, the endpoint forgets all contacts
@@ -13,8 +12,6 @@ pub(super) const MAX_CONTACTS: usize = 4096;
 
 #[derive(Debug, Default)]
 pub(super) struct Contact {
-    /// Whether the contact can read datagrams with several frames.
-    pub(super) shares: bool,
     /// Whether the contact has ever sent a frame whose id names the receiving node
     /// (`addressee.rs`). A client does that in all frames from its first put on.
     addresses_frames: bool,
@@ -22,10 +19,8 @@ pub(super) struct Contact {
 }
 
 impl Contact {
-    /// Learns the contact's features from the flag bits in `message`, the id of a frame that the
-    /// contact has sent.
+    /// Learns from `message`, the id of a frame that the contact has sent.
     pub(super) fn learn(&mut self, message: u64) {
-        self.shares = message & SHARES != 0;
         self.addresses_frames |= is_addressed(message);
     }
 }

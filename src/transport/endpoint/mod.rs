@@ -130,7 +130,7 @@ pub struct Endpoint {
     /// writes to disk.
     queued: Vec<(Destination, Packed)>,
     /// For each receiver and kind of message, the index in `queued` of a datagram to which more
-    /// frames can be added. Only receivers that support several frames per datagram have an entry.
+    /// frames can be added.
     open: BTreeMap<(SocketAddr, Lane), usize>,
     contacts: BTreeMap<SocketAddr, Contact>,
     stamps: Stamps,
@@ -303,7 +303,7 @@ impl Endpoint {
     /// Like [`Endpoint::queue`], but `to` also says which node at the address may act on the frame.
     pub fn queue_for(&mut self, to: Destination, frame: &Frame, now: Duration) -> Option<Refused> {
         self.pings.sent(to.0, frame, now);
-        let (packed, shares) = match self.pack(to, frame, now) {
+        let packed = match self.pack(to, frame, now) {
             Ok(packed) => packed,
             Err(why) => {
                 self.counters.count("unsendable");
@@ -315,7 +315,7 @@ impl Endpoint {
             self.counters.add(crate::traffic::byte_counter(frame), packed.bytes());
         }
         if packed.count() == 1 {
-            self.queue_small(to, packed, Lane::of(frame), shares);
+            self.queue_small(to, packed, Lane::of(frame));
             return None;
         }
         self.queue_large(to, packed, Traffic::of(frame), now)

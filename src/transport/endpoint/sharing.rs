@@ -22,15 +22,8 @@ impl Lane {
 
 impl Endpoint {
     /// Queues a frame that fits into one datagram. If possible, appends it to a datagram that is
-    /// already queued for the same receiver. `shares` says whether the receiver can read datagrams
-    /// with several frames.
-    pub(super) fn queue_small(
-        &mut self,
-        (to, node): Destination,
-        packed: Packed,
-        lane: Lane,
-        shares: bool,
-    ) {
+    /// already queued for the same receiver.
+    pub(super) fn queue_small(&mut self, (to, node): Destination, packed: Packed, lane: Lane) {
         let way = (to, lane);
         if let Some(index) = self.open.get(&way)
             && let ((_, addressee), datagram) = &mut self.queued[*index]
@@ -40,13 +33,7 @@ impl Endpoint {
             *addressee = addressee.or(node);
             return;
         }
-        // Let later frames share this datagram if the receiver can read shared datagrams. With
-        // encryption, assume that it can, because every release that encrypts also reads them.
-        // Without sharing, a first burst of frames could overflow the queue of datagrams that wait
-        // for the encryption handshake.
-        if self.encryption.is_some() || shares {
-            self.open.insert(way, self.queued.len());
-        }
+        self.open.insert(way, self.queued.len());
         self.queued.push(((to, node), packed));
     }
 }

@@ -73,12 +73,6 @@ impl Open {
         &self.requests
     }
 
-    /// Returns all requests for a change that keeps the size of each.
-    pub(super) fn scan_mut(&mut self) -> impl Iterator<Item = &mut Pending> {
-        self.note_access(None);
-        self.requests.values_mut()
-    }
-
     pub(super) fn take_all(&mut self) -> BTreeMap<RequestId, Pending> {
         self.note_access(None);
         self.bytes = 0;
@@ -125,4 +119,10 @@ pub fn has_read_other_requests(node: &mut Node) -> bool {
     // A node that has lost the watch has replaced the whole table, with all its requests.
     let watch = node.requests.open.watch.take();
     watch.is_none_or(|watch| watch.has_read_others.load(Ordering::Relaxed))
+}
+
+/// Removes the open request `id` from `node`, without sending an answer or cancelling a timer. The
+/// model checker's abstraction uses this to merge states that behave alike.
+pub fn forget_request(node: &mut Node, id: RequestId) {
+    node.requests.open.remove(id);
 }

@@ -148,24 +148,10 @@ fn it_goes_on_without_the_silent_but_in_doubt() {
     assert!(n0.node.is_refilling());
 }
 
-/// A neighbour with an older release never answers a query for the rollback counter. So if a
-/// neighbour sends other messages but no answer, n0 stops waiting for that answer.
+/// The answer of n2 is only late, or the query was lost. Its other messages prove nothing.
 #[test]
-fn who_talks_and_cannot_answer_is_believed() {
+fn a_neighbour_that_talks_but_has_not_answered_is_asked_again() {
     let mut n0 = in_doubt();
-    assert_eq!(sent(&n0.hear(2, read_for(5))), [(2, ask())]);
-    assert_eq!(sent(&n0.hear(2, read_for(6))), [(2, ask())]);
-    n0.take(Input::Timer(Timer::Verify));
-    assert_ne!(sent(&n0.hear(2, read_for(7))), [(2, ask())]);
-    assert_eq!(sent(&n0.hear(3, read_for(8))), [(3, ask())], "n3 has said nothing before");
-}
-
-/// n2 has sent n0 a rollback counter, so n2 is not an old release that cannot answer a rollback
-/// check. Its answer is only late, or the query was lost. So n0 must keep waiting for the answer.
-#[test]
-fn a_neighbour_with_marks_is_waited_for() {
-    let mut n0 = in_doubt();
-    n0.hear(2, marked(1));
     for session in 5..8 {
         assert_eq!(sent(&n0.hear(2, read_for(session))), [(2, ask())]);
         n0.take(Input::Timer(Timer::Verify));

@@ -141,18 +141,17 @@ impl Endpoint {
     }
 
     /// Encodes `frame`, with a stamp (the cluster's id) if it needs one, and queues a probe if one
-    /// is due. Also returns whether the receiver can read datagrams with several frames.
+    /// is due.
     pub(super) fn pack(
         &mut self,
         (to, _): Destination,
         frame: &Frame,
         now: Duration,
-    ) -> Result<(codec::Packed, bool), codec::Refused> {
+    ) -> Result<codec::Packed, codec::Refused> {
         if self.stamps.binding == Binding::Any || !is_call(frame) {
-            return Ok((codec::pack(frame)?, self.contacts.get(&to).is_some_and(|it| it.shares)));
+            return codec::pack(frame);
         }
-        let packed = codec::pack_stamped(self.stamp_of_call(to, now), frame)?;
-        Ok((packed, self.contact(to).shares))
+        codec::pack_stamped(self.stamp_of_call(to, now), frame)
     }
 
     /// Returns the stamp (the cluster's id) for a call to `to`, and queues a probe if one is due.

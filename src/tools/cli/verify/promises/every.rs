@@ -49,11 +49,9 @@ pub(super) fn may_be_down(cluster: &Cluster) -> Value {
     json!({ "puts": count(Property::AvailableWrites), "gets": count(Property::AvailableReads) })
 }
 
-/// Formats the two table cells that say how many nodes may be down for puts and for gets. A cell is
-/// `?` if `answer` lacks the number, as the JSON output of earlier releases does.
+/// Formats the two table cells that say how many nodes may be down for puts and for gets.
 fn nodes_down(answer: &Value) -> [String; 2] {
-    let counts = ["puts", "gets"].map(|it| answer["may-be-down"][it].as_u64());
-    counts.map(|it| it.map_or("?".into(), |count| format!("{count} of {}*", answer["nodes"])))
+    ["puts", "gets"].map(|kind| format!("{} of {}*", answer["may-be-down"][kind], answer["nodes"]))
 }
 
 const LEGEND: &str = "Yes: the promise holds. No: it breaks without a fault. Letters: it breaks with these faults (c crash, \
