@@ -14,7 +14,7 @@
 //! A scan of many pages must end even if clients keep adding keys. So each member gives the scan a
 //! *horizon*, which marks the point at which the scan began, and omits newer records from the later
 //! pages. An older write can move into a new record, for example when a hint is delivered.
-//! `src/runtime/server/node/bulk/eras.rs` shows that a member never omits such a record.
+//! `src/runtime/server/node/background/bulk/eras.rs` shows that a member never omits such a record.
 //!
 //! **An import** sends each object to all of its owners, which merge it. An import is therefore
 //! safe to repeat, and never undoes a later write.

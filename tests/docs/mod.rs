@@ -189,9 +189,13 @@ fn every_counter_is_explained() {
     let named =
         ["transport/counters.rs", "transport/codec.rs"].map(|file| read(&source.join(file)));
     let arms = named.iter().flat_map(|text| text.split("=> \"").skip(1));
-    let folders = ["runtime/udp", "runtime/server/node", "transport"]
-        .map(|folder| fs::read_dir(source.join(folder)).unwrap());
-    let files = folders.into_iter().flatten().map(|entry| entry.unwrap().path());
+    let server = source.join("runtime/server/node");
+    let parts =
+        ["base", "background", "members", "requests", "status"].map(|part| server.join(part));
+    let folders =
+        parts.into_iter().chain([server, source.join("runtime/udp"), source.join("transport")]);
+    let entries = folders.flat_map(|folder| fs::read_dir(folder).unwrap());
+    let files = entries.map(|entry| entry.unwrap().path());
     let node: Vec<String> = files.filter(|path| path.is_file()).map(|path| read(&path)).collect();
     let calls = node.iter().flat_map(|text| text.split(".count(\"").skip(1));
     let names: Vec<&str> = arms.chain(calls).filter_map(|rest| rest.split('"').next()).collect();

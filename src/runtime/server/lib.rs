@@ -37,5 +37,5 @@ pub mod trees;
 
 pub use admin::catch_up::AskPages;
 pub use node::Server;
-pub use node::hosts::resolve_host;
+pub use node::resolve_host;
 pub use sources::Sources;

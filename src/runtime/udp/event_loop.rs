@@ -239,7 +239,7 @@ impl UdpServer {
                 if udp.stopper.is_stopped() {
                     udp.server.close();
                 }
-                udp.server.is_faulty = udp.socket.is_faulty();
+                udp.server.report_faults(udp.socket.is_faulty());
                 udp.receive()?;
                 udp.handle_frames()?;
                 udp.gather()

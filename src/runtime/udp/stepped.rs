@@ -77,7 +77,7 @@ impl Stepped {
                 // alias (a second id, to which puts are addressed) before it forwards a put. The
                 // model has no such ping, so a later timer step that forwards a put must not send
                 // one.
-                self.0.server.ambient = Some(ambient);
+                self.0.server.replay_with(ambient);
                 let inputs = self.0.server.inputs();
                 // Receive until the core has handled an input. A large message takes many
                 // datagrams, and each must be acknowledged.

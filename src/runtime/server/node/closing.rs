@@ -4,12 +4,11 @@
 //! A put that is forwarded to a node that has just exited ends as "maybe applied". To avoid this,
 //! the stopping node first sends each member a *farewell*, which is a ping with a fixed nonce. The
 //! member then suspects the stopping node, and forwards no more puts to it. The member replies to
-//! the farewell once all puts that it has already forwarded are answered. Members of earlier
-//! releases reply too, but they suspect the node only when it stops answering.
+//! the farewell once all puts that it has already forwarded are answered.
 //!
 //! The core gets only `Input::Suspect`, which has the same effect as a request that has timed out.
 
-use super::Server;
+use crate::node::base::Base;
 use dynamo_protocol::ids::NodeId;
 use dynamo_transport::codec::Frame;
 use std::collections::{BTreeMap, BTreeSet};
@@ -63,58 +62,47 @@ impl Closing {
     pub(super) fn restarted(&mut self, member: NodeId) {
         self.stopping.remove(&member);
     }
-}
 
-impl Server {
-    /// Starts a graceful shutdown: the node finishes pending requests, and refuses new ones.
-    pub fn close(&mut self) {
-        if self.closing.has_begun() {
-            return;
-        }
-        self.closing.ends = Some(self.now.at + CLOSING);
-        self.rollback.is_behind = true;
-        self.closing.unaware = self.other_members().filter(|peer| !self.is_silent(*peer)).collect();
+    /// Starts the shutdown.
+    pub(super) fn begin(&mut self, base: &Base) {
+        self.ends = Some(base.now.at + CLOSING);
+        self.unaware =
+            base.other_members().filter(|peer| !base.detector.is_silent(*peer)).collect();
     }
 
-    /// Whether a graceful shutdown has finished or timed out. [`Server::tick`] explains
-    /// `is_drained`.
-    pub fn has_closed(&self, is_drained: bool) -> bool {
-        let Some(ends) = self.closing.ends else { return false };
+    /// Whether the shutdown has finished or timed out. `is_drained` says that no datagram is unread.
+    pub(super) fn has_ended(&self, base: &Base, is_drained: bool) -> bool {
+        let Some(ends) = self.ends else { return false };
         // The pending requests include the puts that other nodes have forwarded to this node.
-        let is_idle = self.node.pending().all(|id| self.node.is_answered(id));
-        let is_quiet = is_drained && !self.endpoint.is_answering();
-        (is_idle && is_quiet && self.closing.unaware.is_empty()) || self.now.at >= ends
+        let is_idle = base.node.pending().all(|id| base.node.is_answered(id));
+        let is_quiet = is_drained && !base.endpoint.is_answering();
+        (is_idle && is_quiet && self.unaware.is_empty()) || base.now.at >= ends
     }
 
-    pub(super) fn other_members(&self) -> impl Iterator<Item = NodeId> + '_ {
-        let members = self.node.membership().into_iter().flat_map(|known| known.members());
-        members.map(|member| member.id).filter(|member| *member != self.node.id())
-    }
-
-    pub(super) fn say_farewell(&mut self) {
-        if self.closing.unaware.is_empty() || self.began < self.closing.next_attempt {
+    pub(super) fn say_farewell(&mut self, base: &mut Base) {
+        if self.unaware.is_empty() || base.began < self.next_attempt {
             return;
         }
-        if self.closing.attempts == ATTEMPTS {
-            return self.closing.unaware.clear();
+        if self.attempts == ATTEMPTS {
+            return self.unaware.clear();
         }
-        self.closing.attempts += 1;
-        let answering = self.closing.unaware.iter().filter(|member| !self.is_silent(**member));
-        let distance = self.detector.distances.farthest(answering);
-        self.closing.next_attempt = self.now.at + PATIENCE + distance;
-        for member in self.closing.unaware.clone() {
-            self.send(member, &Frame::Ping { nonce: FAREWELL });
+        self.attempts += 1;
+        let answering = self.unaware.iter().filter(|member| !base.detector.is_silent(**member));
+        let distance = base.detector.distances.farthest(answering);
+        self.next_attempt = base.now.at + PATIENCE + distance;
+        for member in self.unaware.clone() {
+            base.send(member, &Frame::Ping { nonce: FAREWELL });
         }
     }
 
     /// Records that the member at `address` has announced its shutdown. Returns whether to reply
     /// now, which lets that member exit. The result is false while a put that this node has
     /// forwarded to the member is still unanswered.
-    pub(super) fn hear_farewell(&mut self, address: SocketAddr) -> bool {
-        let sender = self.other_members().find(|member| self.book.of(*member).contains(&address));
+    pub(super) fn hear_farewell(&mut self, base: &Base, address: SocketAddr) -> bool {
+        let sender = base.other_members().find(|member| base.book.of(*member).contains(&address));
         let Some(member) = sender else { return true };
-        self.closing.stopping.retain(|_, exited| self.now.at < *exited);
-        self.closing.stopping.insert(member, self.now.at + CLOSING);
-        self.node.forwarded_to(member).next().is_none()
+        self.stopping.retain(|_, exited| base.now.at < *exited);
+        self.stopping.insert(member, base.now.at + CLOSING);
+        base.node.forwarded_to(member).next().is_none()
     }
 }

@@ -2,81 +2,32 @@
 //! frames, sets timers, and counts the events that the core reports.
 
 use super::Server;
-use super::bulk::Era;
 use crate::names::debugged;
 use dynamo_protocol::door::{Delay, Effect, Effects, Ignored, Input, Note, Timer};
-use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
-use dynamo_transport::codec::Frame;
 use dynamo_transport::counters;
-use rand_xoshiro::Xoshiro256PlusPlus;
-use rand_xoshiro::rand_core::Rng as _;
-use std::collections::{BTreeMap, BTreeSet};
-use std::net::SocketAddr;
-use std::time::Duration;
-
-/// Records the events that the server or its driver must react to. The node's event counters cannot
-/// serve this purpose: they are only for display, and a driver may reset them.
-#[derive(Debug, Default)]
-pub(super) struct Observed {
-    old_disks: u64,
-    reaped: u64,
-    pub(super) imported: u64,
-    /// The period for which the horizons of running scans are valid (`bulk/eras.rs`). Setting it to
-    /// `None` makes all scans include the newer records too. The next scan request starts a new
-    /// era.
-    pub(super) era: Option<Era>,
-    /// Whether an operator has confirmed this node's layout.
-    pub(super) vouched: bool,
-    /// Whether the core has received a layout that belongs to a different cluster.
-    pub(super) other_cluster: bool,
-    has_warned_of_other_cluster: bool,
-    pub(super) has_warned_of_stale_file: bool,
-    /// Whether a message has claimed to be from a member but came from the wrong address.
-    pub(super) wrong_address: bool,
-    /// For each member, the source address and the time of its last request that was dropped
-    /// because it came from the wrong address.
-    pub(super) dropped: BTreeMap<NodeId, (SocketAddr, Duration)>,
-    /// The members whose messages have come from a wrong address since the last call of
-    /// `take_misheard`.
-    pub(super) misheard: BTreeSet<NodeId>,
-}
 
 impl Server {
-    /// Whether the node must stop before it commits or sends anything more. This is so if its disk
-    /// is an old backup and the cluster removes tombstones (`reap = "on"`). If the node continued,
-    /// the backup could bring deleted values back.
-    pub fn must_stop(&self) -> bool {
-        self.observed.old_disks > 0 && self.config.settings().reap
-    }
-
-    /// How many times since the start the core has concluded that its disk is an old backup.
-    pub fn old_disks(&self) -> u64 {
-        self.observed.old_disks
-    }
-
-    /// How many tombstones the core has removed since the start.
-    pub fn reaped(&self) -> u64 {
-        self.observed.reaped
-    }
-
     /// Passes one input to the core, and carries out the resulting effects.
     pub fn step(&mut self, input: Input) {
-        self.inputs += 1;
-        self.charge_for_scan(&input);
-        let checks_disk = matches!(input, Input::Verify { .. }) || self.endpoint.alias.is_none();
-        let effects = self.node.handle(input);
+        self.base.observed.inputs += 1;
+        self.background.scans.charge(&self.base, &input);
+        let checks_disk =
+            matches!(input, Input::Verify { .. }) || self.base.endpoint.alias.is_none();
+        let effects = self.base.node.handle(input);
         if checks_disk {
-            self.renew_alias();
+            self.aliases.renew(&mut self.base);
         }
         // Note new writes now: the driver may commit before the next input, resetting `has_news`.
-        self.rollback.is_behind |= self.node.store().has_news();
+        self.rollback.is_behind |= self.base.node.store().has_news();
         self.follow_membership();
-        let done = self.offers.follow(&effects.0);
+        let done = self.background.offers.follow(&effects.0);
         self.perform(effects);
         for home in done {
-            self.admission.has_backlog();
-            self.timers.bring_forward(Timer::Handoff(home), self.now.at + self.admission.pause);
+            self.base.admission.has_backlog();
+            self.base
+                .timers
+                .bring_forward(Timer::Handoff(home), self.base.now.at + self.base.admission.pause);
         }
         self.deliver_delayed();
     }
@@ -91,10 +42,10 @@ impl Server {
                     if !self.told.insert((to, news.digest())) => {}
                 Effect::Send { to, view, message } => {
                     if let Message::SameLayout(SameLayout::RefillAsk { .. }) = message {
-                        self.delays.pulls(to, (view, message.clone()));
+                        self.base.delays.pulls(to, (view, message.clone()));
                         // The core asks `to` for a page of missing data. The exchange timer repeats
                         // this request if no answer comes, so restart that timer now.
-                        if self.timers.cancel(Timer::Exchange(to)) {
+                        if self.base.timers.cancel(Timer::Exchange(to)) {
                             self.set_timer(Timer::Exchange(to), Delay::Exchange);
                         }
                     }
@@ -102,91 +53,74 @@ impl Server {
                         self.reception.asked.insert(to);
                     }
                     self.watch_size(&message);
-                    self.watch_outflow(to, &message);
-                    let frame = self.frame_for(to, view, message);
-                    let addressee = self.send_first_copy(to, &frame);
-                    self.repeats.sent(to, addressee, frame, self.now.at);
+                    self.background.inflow.watch_sent(&self.base, to, &message);
+                    let frame = self.background.outlines.frame_for(&self.base, to, view, message);
+                    let addressee = self.aliases.send_first_copy(&mut self.base, to, &frame);
+                    self.repeats.sent(to, addressee, frame, self.base.now.at);
                 }
                 Effect::Reply { id, answer } => self.reply(id, answer),
                 Effect::SetTimer { timer: Timer::Gossip(peer), .. } => self.gossip.add(peer),
                 Effect::CancelTimer(Timer::Gossip(peer)) => _ = self.gossip.remove(peer),
                 Effect::SetTimer { timer, delay } => self.set_timer(timer, delay),
-                Effect::CancelTimer(timer) => _ = self.timers.cancel(timer),
+                Effect::CancelTimer(timer) => _ = self.base.timers.cancel(timer),
                 Effect::Note(note) => self.note(note),
             }
         }
     }
 
     pub(super) fn set_timer(&mut self, timer: Timer, delay: Delay) {
-        let random = &mut self.random;
-        let mut length = self.delays.of(&self.node, timer, delay, || chance(random));
+        let mut length = self.base.length_of(timer, delay);
         if delay == Delay::Settle {
-            length = self.pause_of_scan(length);
+            length = self.background.scans.pause(&mut self.base, length);
         }
-        self.timers.set(timer, self.now.at + length);
-    }
-
-    pub(super) fn send(&mut self, to: NodeId, frame: &Frame) {
-        self.send_addressed(to, to, frame);
-    }
-
-    /// Sends `frame` to the member `to`. `addressee` is the receiver's name in the frame's header:
-    /// either the member's id or its alias (`src/transport/alias.rs`).
-    pub(super) fn send_addressed(&mut self, to: NodeId, addressee: NodeId, frame: &Frame) {
-        let addresses = self.book.of(to);
-        if addresses.is_empty() {
-            self.endpoint.counters.count("unsendable");
-        }
-        let mut untried = [None; 2];
-        if matches!(frame, Frame::Peer { message, .. } if message.is_gossip()) {
-            let staged = self.book.staged(to).filter(|_| self.named.contains(&to));
-            // Gossip also goes to the member's address in the configuration file, but only while
-            // the member does not answer pings. A member sends from the address at which it was
-            // last contacted. If that were an outdated address, this node would drop its messages.
-            let former = self.book.untried(to).filter(|_| !self.detector.found.contains(&to));
-            untried = [former, staged];
-        }
-        for address in addresses.iter().chain(untried.iter().flatten()) {
-            self.endpoint.queue_for((*address, Some(addressee)), frame, self.now.at);
-        }
-    }
-
-    pub(super) fn send_to(&mut self, address: SocketAddr, frame: &Frame) {
-        self.endpoint.queue(address, frame, self.now.at);
+        self.base.timers.set(timer, self.base.now.at + length);
     }
 
     fn note(&mut self, note: Note) {
-        self.endpoint.counters.count(counters::of_note(note));
-        tracing::debug!("{}", debugged(&note, self.node.membership()));
+        self.base.endpoint.counters.count(counters::of_note(note));
+        tracing::debug!("{}", debugged(&note, self.base.node.membership()));
         match note {
             Note::OldDisk => {
-                self.observed.old_disks += 1;
+                self.base.observed.old_disks += 1;
                 self.tell_old_disk();
             }
-            Note::Reaped => self.observed.reaped += 1,
-            Note::Imported => self.observed.imported += 1,
-            Note::Refilled(_) | Note::Dropped | Note::Rehomed(_) => self.observed.era = None,
+            Note::Reaped => self.base.observed.reaped += 1,
+            Note::Imported => self.base.observed.imported += 1,
+            Note::Refilled(_) | Note::Dropped | Note::Rehomed(_) => self.background.pages.end_era(),
             Note::Suspects(node) => {
-                self.confirmations.take_back(node);
+                self.monitor.confirmations.take_back(node);
                 self.aliases.forget(node);
             }
-            Note::Ignored(Ignored::OtherCluster) => self.observed.other_cluster = true,
+            Note::Ignored(Ignored::OtherCluster) => self.base.observed.other_cluster = true,
             _ => {}
         }
     }
 
     pub(super) fn warn_of_other_cluster(&mut self) {
-        let has_met = self.observed.other_cluster || self.endpoint.has_met_other_cluster();
-        if has_met && !std::mem::replace(&mut self.observed.has_warned_of_other_cluster, true) {
+        let has_met =
+            self.base.observed.other_cluster || self.base.endpoint.has_met_other_cluster();
+        if has_met && !std::mem::replace(&mut self.base.observed.has_warned_of_other_cluster, true)
+        {
             tracing::warn!(
                 "a node of another cluster sends messages, or a client of one: make [cluster] and [[nodes]] the same \
                  in the files of all nodes, and check the addresses"
             );
         }
     }
-}
 
-/// Returns a random number from [0, 1).
-pub(super) fn chance(random: &mut Xoshiro256PlusPlus) -> f64 {
-    (random.next_u64() >> 11) as f64 / (1_u64 << 53) as f64
+    /// Handles a peer's report that this node's disk is an old backup, and logs a warning. With
+    /// `reap = "on"` there is no warning here, because the node stops with an error instead.
+    fn tell_old_disk(&mut self) {
+        // The core has dropped all pending client requests, as in a crash, so stop counting them.
+        self.base.admission.end_all();
+        self.base.has_lost_disk = true;
+        if !self.base.config.settings().reap {
+            tracing::warn!(
+                "the data of {} is a restored copy, or new in place of a lost one: another node knows that {0} has answered for more. It keeps its \
+                 objects, but its copies count for reads only when it has merged those of the \
+                 other nodes",
+                self.base.me.name
+            );
+        }
+    }
 }

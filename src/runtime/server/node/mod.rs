@@ -14,80 +14,69 @@
 //!
 //! So the server alone decides what is sent before the commit, and it holds back everything that
 //! depends on a write. If the commit fails, the driver stops.
+//!
+//! | part | what it does |
+//! |---|---|
+//! | `frames.rs`, `effects.rs` | pass frames to the core, and carry out its effects |
+//! | `requests/` | serves clients, and repeats lost messages |
+//! | `members/` | gossips, detects failures, and executes operators' commands |
+//! | `background/` | paces anti-entropy, refills, hints and scans |
+//! | `status/` | reports the node's health |
+//! | `closing.rs`, `rollback.rs` | shut the node down, and time its rollback counters |
+//! | `boot.rs`, `controls.rs` | what a driver gives a server, and asks it |
+//! | `base/` | the state that all parts share |
+//!
+//! Each part keeps its own state, and its methods borrow `Base`. Only methods of [`Server`] pass an
+//! input to the core, because its effects can reach every part. A part that has an input for the
+//! core returns it.
 
-mod aliases;
+mod background;
+mod base;
 mod boot;
-mod bulk;
-mod clients;
-mod clock;
 mod closing;
-mod commands;
-mod comparisons;
-mod detector;
-mod distances;
+mod controls;
 mod effects;
-pub(crate) mod examine;
-mod founders;
 mod frames;
-mod health;
-pub(crate) mod hosts;
-mod ignored;
-mod inflow;
-mod layouts;
-mod missed_layout;
-mod notices;
-mod outlines;
-mod peers;
-mod repeats;
-mod restate;
-mod rivals;
+mod members;
+mod requests;
 mod rollback;
-mod scans;
-mod senders;
+mod status;
 
 pub use boot::{About, Boot, FirstStep, Socket, Started};
+pub use controls::resolve_host;
 
 use crate::addresses::AddressBook;
-use crate::admission::{Admission, Waiting};
+use crate::admission::Admission;
 use crate::delays::Delays;
 use crate::gossip::GossipClock;
-use crate::metrics::Requests;
 use crate::timers::Timers;
-use aliases::Aliases;
-use commands::Answers;
-use comparisons::Comparisons;
-use detector::Detector;
-use dynamo_protocol::config::Config;
-use dynamo_protocol::door::{Ambient, Effects, Input, Start, Timer};
+use background::Background;
+use base::{Base, Observed, chance};
+use closing::Closing;
+use dynamo_protocol::door::{Effects, Input, Start, Timer};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{LayoutHash, Phase};
 use dynamo_protocol::node::Node;
-use dynamo_protocol::ring::Member;
 use dynamo_protocol::store::Store;
-use dynamo_protocol::versions::{Epoch, Stamp};
 use dynamo_transport::codec::{Datagram, Frame};
-use dynamo_transport::counters::Counters;
 use dynamo_transport::encryption::{Encryption, Secrets};
 use dynamo_transport::endpoint::Endpoint;
-use effects::{Observed, chance};
-use examine::{Examinations, Examined};
-use founders::Founders;
-use health::Confirmations;
-use inflow::Inflow;
-use outlines::Outlines;
-use peers::Offers;
-use rand_xoshiro::Xoshiro256PlusPlus;
+use members::{Answers, Detector, Founders, MissedLayout, Reception};
 use rand_xoshiro::rand_core::Rng as _;
-use repeats::Repeats;
+use requests::{Aliases, Notices, Repeats, Served};
 use rollback::CounterSchedule;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use status::Monitor;
+use std::collections::{BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::ops::{Deref, DerefMut};
-use std::sync::Arc;
 use std::time::Duration;
 
 /// How long the timer for tombstone removal is postponed while the socket has unread datagrams.
 const READ_FIRST: Duration = Duration::from_millis(1);
+
+/// A node that misses a deadline by more than this has stalled: its process was paused, or its disk
+/// hung.
+const STALL: Duration = Duration::from_secs(1);
 
 /// The current time, as read from the driver's two clocks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -101,84 +90,25 @@ pub struct Now {
 /// A whole node without I/O. Like [`Node`], it works with any store.
 #[derive(Debug)]
 pub struct Server<S: ?Sized = dyn Store> {
-    me: Member,
-    config: Arc<Config>,
-    pub(crate) endpoint: Endpoint,
     /// Frames that were received in this event-loop iteration and are not handled yet.
     inbox: VecDeque<(SocketAddr, Frame)>,
-    book: AddressBook,
-    /// The members for which an operator has staged a new address since this process started.
-    /// Address steps that were staged earlier are trusted less, because they may come from a
-    /// restored backup.
-    named: BTreeSet<NodeId>,
-    /// Requests for heavy background work. They wait until admission control allows more of it.
-    deferred: VecDeque<(SocketAddr, Frame)>,
-    comparisons: Comparisons,
-    inflow: Inflow,
-    outlines: Outlines,
-    /// Admission control, which also tracks the pending requests of clients.
-    admission: Admission,
-    /// Client requests whose answers are ready, but may be sent only after the commit. Each comes
-    /// with the network round-trip time to the farthest replica that took part in it.
-    answered: Vec<(Waiting, Duration)>,
-    /// Metrics of answered requests: gets at index 0, puts at index 1.
-    requests: [Requests; 2],
-    timers: Timers<Duration>,
-    delays: Delays,
-    gossip: GossipClock<Duration>,
-    /// The time of the current event-loop iteration.
-    now: Now,
-    /// When this event-loop iteration began. Only timers that were due by then fire in this
-    /// iteration. A later timer must wait, because the answer that would cancel it may still be
-    /// unread in the socket.
-    began: Duration,
-    /// After a stall, the node warns its clients until this time, so that they prefer other nodes
-    /// (`notices.rs`).
-    warns_until: Duration,
-    /// The latest timestamp that was given to the core, in microseconds since 1970.
-    latest_us: u64,
-    random: Xoshiro256PlusPlus,
-    /// For trace replay: values that the core gets instead of the real time and a random epoch.
-    pub ambient: Option<Ambient>,
-    /// Whether the driver injects faults. Reported in status answers.
-    pub is_faulty: bool,
-    /// Whether this process has started on a backup or on a repaired store. If no member can
-    /// confirm its layout, such a node may assume that the layout is current, even if the node
-    /// stores no keys (`founders.rs`).
-    is_restored: bool,
-    /// Whether this node has lost a disk, or has seen a member declared down, since `dynamo status`
-    /// last found all members healthy and their replicas equal. A node fetches its own keys again
-    /// after a disk loss, but not the hints that it held for others. So some writes may be on fewer
-    /// than W nodes.
-    has_lost_disk: bool,
-    /// The random id of the node's store, reported as `STORE_ID` in status answers.
-    store_id: Option<u64>,
-    cluster_name: Option<String>,
-    examined: Examined,
-    examinations: Examinations,
-    confirmations: Confirmations,
-    /// The number of hints that were handed off but are not confirmed yet, for each receiver.
-    offers: Offers,
-    /// The membership updates sent in this event-loop iteration, as `(receiver, update's hash)`.
-    told: BTreeSet<(NodeId, LayoutHash)>,
-    /// The suspected nodes that this node has pinged, each with the nonce of its ping.
-    retries: BTreeMap<NodeId, u64>,
-    detector: Detector,
+    served: Served,
+    notices: Notices,
     repeats: Repeats,
     aliases: Aliases,
+    gossip: GossipClock<Duration>,
+    /// The membership updates sent in this event-loop iteration, as `(receiver, update's hash)`.
+    told: BTreeSet<(NodeId, LayoutHash)>,
     founders: Founders,
-    reception: ignored::Reception,
-    missed_layout: missed_layout::MissedLayout,
-    rivals: rivals::Rivals,
+    reception: Reception,
+    missed_layout: MissedLayout,
     answers: Answers,
+    background: Background,
+    monitor: Monitor,
     /// When to increment the rollback counters, by which peers detect an old backup of this disk.
     rollback: CounterSchedule,
-    closing: closing::Closing,
-    /// How many inputs the core has handled.
-    inputs: u64,
-    scans: scans::Scans,
-    observed: Observed,
-    node: Node<S>,
+    closing: Closing,
+    base: Base<S>,
 }
 
 impl<S: Store> Server<S> {
@@ -190,7 +120,7 @@ impl<S: Store> Server<S> {
         let mut server = Server::assemble(boot);
         server.perform_start(effects);
         if let Some(socket) = socket {
-            server.book.listen(socket);
+            server.base.book.listen(socket);
         }
         if let Some((secrets, seed)) = secrets {
             server.encrypt(secrets, seed);
@@ -220,83 +150,71 @@ impl<S: Store> Server<S> {
         let is_replay = matches!(boot.first_step, FirstStep::Replay);
         endpoint.demands_stamps = config.protocol().name().is_some() && !is_replay;
         endpoint.limit_delays(lengths.request_timeout_ms, lengths.reap_ms, config.settings().reap);
-        Server {
+        let base = Base {
             me,
             config,
             endpoint,
-            inbox: VecDeque::new(),
             book,
             named: BTreeSet::new(),
-            deferred: VecDeque::new(),
-            comparisons: Comparisons::default(),
             admission: Admission::new(timeout).within(queue_bytes),
-            inflow: Inflow::default(),
-            outlines: Outlines::default(),
-            answered: Vec::new(),
-            requests: Default::default(),
             timers: Timers::default(),
             delays: Delays::new(lengths),
-            gossip: GossipClock::new(pace, slow, first),
+            detector,
             now,
             began: now.at,
-            warns_until: Duration::ZERO,
             latest_us: 0,
             random,
-            ambient: None,
-            is_faulty: false,
-            is_restored: matches!(kind, Start::Restored { .. }),
+            chosen_ambient: None,
             has_lost_disk,
-            store_id,
-            cluster_name,
-            examined: Examined::default(),
-            examinations: Examinations::default(),
-            confirmations: Confirmations::default(),
-            offers: Offers::default(),
-            told: BTreeSet::new(),
-            retries: BTreeMap::new(),
-            detector,
-            repeats: Repeats::new(&lengths),
-            aliases: Aliases::default(),
-            founders: Founders::new(slow, now.at),
-            reception: ignored::Reception::new(slow),
-            missed_layout: Default::default(),
-            rivals: BTreeMap::new(),
-            answers: Answers::default(),
-            rollback: CounterSchedule::new(now.at, 0),
-            closing: closing::Closing::default(),
-            inputs: 0,
-            scans: scans::Scans::default(),
             observed: Observed::default(),
             node,
+        };
+        Server {
+            inbox: VecDeque::new(),
+            served: Served::default(),
+            notices: Notices::default(),
+            repeats: Repeats::new(&lengths),
+            aliases: Aliases::default(),
+            gossip: GossipClock::new(pace, slow, first),
+            told: BTreeSet::new(),
+            founders: Founders::new(slow, now.at, matches!(kind, Start::Restored { .. })),
+            reception: Reception::new(slow),
+            missed_layout: MissedLayout::default(),
+            answers: Answers::default(),
+            background: Background::default(),
+            monitor: Monitor::new(store_id, cluster_name),
+            rollback: CounterSchedule::new(now.at, 0),
+            closing: Closing::default(),
+            base,
         }
     }
 
     /// Performs the `effects` of the core's start.
     fn perform_start(&mut self, effects: Effects) {
         self.follow_membership();
-        if !self.node.is_member() {
+        if !self.base.node.is_member() {
             tracing::info!(
                 "{} is not a member: it refuses requests until `dynamo admin join` adds it",
-                self.me.name
+                self.base.me.name
             );
         }
         self.perform(effects);
     }
 
     pub fn node(&self) -> &Node<S> {
-        &self.node
+        &self.base.node
     }
 
     /// Gives the driver access to the protocol core, so that it can commit the core's store.
     pub fn node_mut(&mut self) -> &mut Node<S> {
-        &mut self.node
+        &mut self.base.node
     }
 
     pub fn into_store(mut self) -> S
     where
         S: Default,
     {
-        std::mem::take(self.node.store_mut())
+        std::mem::take(self.base.node.store_mut())
     }
 }
 
@@ -317,54 +235,21 @@ impl<S: Store> DerefMut for Server<S> {
 impl Server {
     /// Encrypts all datagrams from now on, and refuses plain ones. [`Encryption::new`] explains `seed`.
     fn encrypt(&mut self, secrets: Secrets, seed: [u8; 32]) {
-        let mut encryption = Encryption::new(secrets, self.node.id().0, seed);
-        encryption.members = Some(self.book.places());
-        self.endpoint.encryption = Some(Box::new(encryption));
-    }
-
-    /// Whether some writes may be on fewer than W nodes, because a disk was lost. The driver keeps
-    /// this flag across restarts.
-    pub fn has_lost_disk(&self) -> bool {
-        self.has_lost_disk
-    }
-
-    pub fn counters(&self) -> &Counters {
-        &self.endpoint.counters
-    }
-
-    pub fn counters_mut(&mut self) -> &mut Counters {
-        &mut self.endpoint.counters
-    }
-
-    /// Makes the counters include the bytes that this node sends, by the kind of message.
-    pub fn count_bytes(&mut self) {
-        self.endpoint.counts_bytes = true;
-    }
-
-    pub fn inputs(&self) -> u64 {
-        self.inputs
-    }
-
-    /// Whether a frame of several datagrams is being sent.
-    pub fn is_sending(&self) -> bool {
-        self.endpoint.is_sending()
-    }
-
-    /// Whether `address` belongs to a member.
-    pub fn trusts(&self, address: SocketAddr) -> bool {
-        self.endpoint.trusts(address)
+        let mut encryption = Encryption::new(secrets, self.base.node.id().0, seed);
+        encryption.members = Some(self.base.book.places());
+        self.base.endpoint.encryption = Some(Box::new(encryption));
     }
 
     /// Begins an iteration of the event loop.
     pub fn begin(&mut self, now: Now) {
         self.notice_stall(now.at);
-        (self.now, self.began) = (now, now.at);
-        self.examined = Examined::default();
+        (self.base.now, self.base.began) = (now, now.at);
+        self.monitor.examinations.begin_iteration();
         self.correct_forgotten_sessions();
     }
 
     pub fn receive(&mut self, from: SocketAddr, datagram: &[u8]) {
-        for frame in self.endpoint.receive(from, datagram, self.now.at) {
+        for frame in self.base.endpoint.receive(from, datagram, self.base.now.at) {
             match frame.answers_a_put() {
                 true => self.frame(from, frame),
                 false => self.inbox.push_back((from, frame)),
@@ -382,70 +267,73 @@ impl Server {
     /// arrived are handled before their timeouts. `is_drained` says that no datagram is unread.
     pub fn tick(&mut self, is_drained: bool) {
         while self.handle_next() {}
-        let is_changing = self.node.view().phase != Phase::Settled || self.node.is_settling();
-        let are_all_up = || self.node.membership().is_none_or(|known| known.down().is_empty());
-        self.admission.is_changing = is_changing && are_all_up();
-        self.admission.adjust(self.now.at);
+        let is_changing =
+            self.base.node.view().phase != Phase::Settled || self.base.node.is_settling();
+        let are_all_up = || self.base.node.membership().is_none_or(|known| known.down().is_empty());
+        self.base.admission.is_changing = is_changing && are_all_up();
+        self.base.admission.adjust(self.base.now.at);
         self.admit_large();
         self.serve_deferred();
         self.compare_on();
         self.detect();
-        self.exchange_again();
+        self.background.inflow.exchange_again(&mut self.base);
         self.fire_timers(is_drained);
-        self.keep_scan_ahead();
-        self.repeat_early_forwards();
-        self.repeat_unanswered();
+        while let Some(batch) = self.background.scans.extra_batch(&mut self.base) {
+            self.step(batch);
+        }
+        for (from, frame) in self.repeats.take_early_forwards(&self.base) {
+            self.frame(from, frame);
+        }
+        self.repeats.repeat_unanswered(&mut self.base, &self.aliases, &mut self.notices);
         self.gossip();
-        self.end_founders_round();
-        self.examine_on();
+        if let Some(confirmation) = self.founders.end_round(&mut self.base) {
+            self.step(Input::Operator(confirmation));
+        }
+        for asked in self.monitor.examinations.advance_all(&self.base).into_iter().flatten() {
+            self.send_status(&asked);
+        }
         self.warn_of_other_cluster();
-        self.say_farewell();
+        self.closing.say_farewell(&mut self.base);
         self.raise_counters();
     }
 
     /// Allows the queued frames to be sent. Call it after the commit, with the current time `at`.
     pub fn release(&mut self, at: Duration) {
-        self.note_delay(self.now.at, at);
-        self.now.at = at;
+        self.notices.note_delay(self.base.now.at, at);
+        self.base.now.at = at;
         self.told.clear();
         self.measure_answers();
-        self.endpoint.release(at);
+        self.base.endpoint.release(at);
     }
 
     /// Returns the next datagram that may be sent now.
     pub fn next_datagram(&mut self) -> Option<Datagram> {
-        self.endpoint.next(self.now.at)
-    }
-
-    /// Returns whether the socket may send the last datagram from [`Server::next_datagram`] in one
-    /// batch with other datagrams.
-    pub fn last_batching(&self) -> dynamo_transport::batching::Batching {
-        self.endpoint.batching
+        self.base.endpoint.next(self.base.now.at)
     }
 
     /// Returns when the next event-loop iteration must begin, even if no datagram arrives.
     pub fn next_deadline(&self) -> Option<Duration> {
-        if !self.examinations.is_empty() {
-            return Some(self.now.at);
+        if !self.monitor.examinations.is_empty() {
+            return Some(self.base.now.at);
         }
-        let rollback = (!self.node.is_verifying()).then(|| self.rollback.deadline());
+        let rollback = (!self.base.node.is_verifying()).then(|| self.rollback.deadline());
         let timers = [
-            self.timers.next_deadline(),
+            self.base.timers.next_deadline(),
             self.gossip.next_deadline(),
-            Some(self.detector.deadline),
-            self.inflow.deadline(),
+            Some(self.base.detector.deadline),
+            self.background.inflow.deadline(),
             self.repeats.deadline(),
-            self.founders_deadline(),
+            self.founders.deadline(&self.base),
         ];
-        let bulk = self.deferred.front().map(|_| self.admission.next_bulk);
+        let bulk = self.background.deferred.front().map(|_| self.base.admission.next_bulk);
         let others = [
-            self.endpoint.next_deadline(),
+            self.base.endpoint.next_deadline(),
             self.closing.deadline(),
             rollback,
             bulk,
-            self.comparisons.deadline(),
+            self.background.comparisons.deadline(),
         ];
-        let large = self.admission.large.deadline(self.now.at);
+        let large = self.base.admission.large.deadline(self.base.now.at);
         timers.into_iter().chain(others).chain([large]).flatten().min()
     }
 
@@ -453,29 +341,44 @@ impl Server {
     pub fn stop_timer(&mut self, timer: Timer) -> bool {
         match timer {
             Timer::Gossip(peer) => self.gossip.remove(peer),
-            _ => self.timers.cancel(timer),
+            _ => self.base.timers.cancel(timer),
         }
     }
 
     fn fire_timers(&mut self, is_drained: bool) {
-        while let Some(timer) = self.timers.pop_due(self.began) {
-            self.scans.batches += u64::from(timer == Timer::Settle);
+        while let Some(timer) = self.base.timers.pop_due(self.base.began) {
+            self.background.scans.batches += u64::from(timer == Timer::Settle);
             match timer {
                 Timer::Retry(node) => self.ask_suspect(node),
                 // Read the socket first. Tombstone removal is safe only if messages sent before
                 // this timer was set are handled before it fires (`reap.rs` in the core).
-                Timer::Reap if !is_drained => self.timers.set(timer, self.now.at + READ_FIRST),
+                Timer::Reap if !is_drained => {
+                    self.base.timers.set(timer, self.base.now.at + READ_FIRST)
+                }
                 _ => self.step(Input::Timer(timer)),
             }
         }
     }
 
-    /// Returns the time and a random epoch. The core needs the epoch to start a new write counter.
-    fn ambient(&mut self) -> Ambient {
-        if let Some(chosen) = self.ambient {
-            return chosen;
+    /// Increments the disk's rollback counters if they are due. Call this before the commit, so
+    /// that the new values reach the disk together with the changes that caused them.
+    fn raise_counters(&mut self) {
+        let now = self.base.now.at;
+        let may_be_last = self.closing.has_begun() && self.rollback.is_behind;
+        if !self.base.node.is_verifying() && (now >= self.rollback.deadline() || may_be_last) {
+            let members = self.base.node.membership().map_or(1, |known| known.members().count());
+            self.step(Input::Mark);
+            self.rollback = CounterSchedule::new(now, members);
         }
-        self.latest_us = clock::stamp_after(self.latest_us, self.now.clock_us);
-        Ambient { stamp: Stamp(self.latest_us), epoch: Epoch(self.random.next_u64()) }
+    }
+
+    /// If this node has stalled, warns its clients. It also stops counting any range as equal, because
+    /// it may have missed writes. `at` is the start of the new event-loop iteration.
+    fn notice_stall(&mut self, at: Duration) {
+        self.notices.note_delay(self.base.detector.deadline, at);
+        if at > self.base.began + STALL && self.next_deadline().is_some_and(|due| at > due + STALL)
+        {
+            self.monitor.confirmations.take_back_all();
+        }
     }
 }

@@ -68,11 +68,11 @@ impl Stepped {
         let server = self.nodes[index].as_mut().ok().with_context(|| format!("{node} is down"))?;
         let (from, frame) = match input {
             Input::Peer { from, view, message, ambient } => {
-                server.ambient = Some(ambient);
+                server.replay_with(ambient);
                 (Place::Node(from.0 as u32), Frame::Peer { from, view, message })
             }
             Input::Client { request, ambient } => {
-                server.ambient = Some(ambient);
+                server.replay_with(ambient);
                 (CLIENTS, Frame::Request(request))
             }
             input => {

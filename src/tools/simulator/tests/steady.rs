@@ -20,7 +20,7 @@ const JOBS: [(&str, u32, &str); 5] = [
 ];
 
 /// Regression seeds that are always run. Seed 14 checks that an index rebuild speeds up as clients
-/// write (`src/runtime/server/node/scans.rs`). Without that speed-up, the rebuild never catches up
+/// write (`src/runtime/server/node/background/scans.rs`). Without that speed-up, the rebuild never catches up
 /// with the new keys, and the run fails.
 const PINNED: [u64; 1] = [14];
 
