@@ -109,12 +109,12 @@ mod tests {
         let address = |node| SocketAddrV4::new(Ipv4Addr::LOCALHOST, u16::from(node));
         let actors = NodeActor::at(&scenario(), address).unwrap();
         let start =
-            |(id, it): &(_, NodeActor)| Cow::Owned(it.on_start(*id, &None, &mut Out::new()));
+            |(id, actor): &(_, NodeActor)| Cow::Owned(actor.on_start(*id, &None, &mut Out::new()));
         let mut states = Vec::from_iter(actors.iter().map(start));
         let put = json::decode(br#"{"put": {"key": "cart", "value": "milk"}}"#).unwrap();
         let (mut messages, mut fired) = (vec![(address(9).into(), actors[0].0, put)], 0);
         while let Some((from, to, message)) = messages.pop() {
-            let Some(node) = actors.iter().position(|it| it.0 == to) else { continue };
+            let Some(node) = actors.iter().position(|actor| actor.0 == to) else { continue };
             let (actor, state, mut out) = (&actors[node].1, &mut states[node], Out::new());
             actor.on_msg(to, state, from, message, &mut out);
             for command in out {

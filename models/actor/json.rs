@@ -63,7 +63,7 @@ pub fn decode(datagram: &[u8]) -> Result<Msg> {
     };
     let (key, operation) = match serde_json::from_slice(datagram)? {
         Datagram::Peer(digits) => {
-            return from_digits(&digits).map(|(view, it)| Msg::Peer(view, it));
+            return from_digits(&digits).map(|(view, message)| Msg::Peer(view, message));
         }
         Datagram::Get { key } => (key, Operation::Get),
         Datagram::Put { key, value, context } => (key, put(context, Some(value))?),

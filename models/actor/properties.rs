@@ -102,8 +102,10 @@ impl Claim {
         if cluster.has_history() && cluster.scenario().sought.is_some() {
             return vec![Claim::Outcome];
         }
-        let can_judge = |it: &Property| *it == Property::Converges || !it.is_about_continuations();
-        let is_wanted = |it: &Mechanism| cluster.wanted().has(*it as u32);
+        let can_judge = |property: &Property| {
+            *property == Property::Converges || !property.is_about_continuations()
+        };
+        let is_wanted = |mechanism: &Mechanism| cluster.wanted().has(*mechanism as u32);
         let reaches = cluster.scenario().reaches.iter().copied().filter(is_wanted);
         cluster
             .asked()

@@ -99,7 +99,7 @@ impl<'a> Snapshot<'a> {
     /// The owners of `key` in the layout that `node` has. During a change, these are the old
     /// owners. Empty if the node is down.
     pub fn owners(&self, node: NodeId, key: &Key) -> Vec<NodeId> {
-        match self.node(node).and_then(|it| it.layouts()) {
+        match self.node(node).and_then(|node| node.layouts()) {
             Some(layouts) => layouts.rings[0].preference_list(key).primaries().to_vec(),
             None => self.next_owners(node, key),
         }
@@ -108,7 +108,8 @@ impl<'a> Snapshot<'a> {
     /// Like [`Snapshot::owners`], but returns the new owners once the layout change at `node` has
     /// reached [`Stage::Moving`].
     pub fn next_owners(&self, node: NodeId, key: &Key) -> Vec<NodeId> {
-        self.node(node).map_or(Vec::new(), |it| it.ring().preference_list(key).primaries().to_vec())
+        self.node(node)
+            .map_or(Vec::new(), |node| node.ring().preference_list(key).primaries().to_vec())
     }
 
     /// The stage of the layout change at `node`. `None` if it knows of no change, or is down.
@@ -117,7 +118,7 @@ impl<'a> Snapshot<'a> {
     }
 
     fn node(&self, id: NodeId) -> Option<&'a Node<Disk>> {
-        self.nodes().find(|it| it.id() == id)
+        self.nodes().find(|node| node.id() == id)
     }
 
     fn stored(

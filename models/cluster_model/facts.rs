@@ -42,9 +42,10 @@ pub fn decided_by_setup(models: &[&ClusterModel], property: Property) -> Option<
         it.seeks_outcome() && it.is_hopeless(&ClusterModel::clone(it).with_history().initial())
     };
     if property == Property::NoFalseFailure && models.iter().all(|it| it.starts_in_fault) {
-        return Some(match models[0].down().is_none() {
-            true => "a lasting fault of the setup excuses every failure",
-            false => "`down` excuses every failure",
+        return Some(if models[0].down().is_none() {
+            "a lasting fault of the setup excuses every failure"
+        } else {
+            "`down` excuses every failure"
         });
     }
     if matches!(property, Property::NoFalseConcurrency | Property::BoundedSiblings)

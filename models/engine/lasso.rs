@@ -58,13 +58,14 @@ impl Closure {
             for (duty, action) in &duties {
                 let after = step(space, &state, action);
                 let fingerprint = space.fingerprint(&after);
-                let to = match *duty == Duty::Once || known.contains(&fingerprint) {
-                    true => OUTSIDE,
-                    false => *numbers.entry(fingerprint).or_insert_with(|| {
+                let to = if *duty == Duty::Once || known.contains(&fingerprint) {
+                    OUTSIDE
+                } else {
+                    *numbers.entry(fingerprint).or_insert_with(|| {
                         fingerprints.push(fingerprint);
                         queue.push_back(after);
                         fingerprints.len() as u32 - 1
-                    }),
+                    })
                 };
                 graph.owes(*duty, to);
             }

@@ -188,7 +188,8 @@ impl History {
         let has_older = || {
             let floor = returned.iter().chain(writes).min().copied().unwrap_or(0);
             let covered = self.covered_from(floor, returned);
-            let missing = Vec::from_iter(writes.iter().copied().filter(|it| !covered.contains(it)));
+            let missing =
+                Vec::from_iter(writes.iter().copied().filter(|write| !covered.contains(write)));
             let older = self.covered_from(floor, &missing);
             returned.iter().any(|write| older.contains(write) && !reaped.contains(write))
         };

@@ -45,7 +45,7 @@ impl Ghost {
 
     #[inline]
     pub fn refused(&self) -> Puts {
-        self.notes().map_or(Puts::default(), |it| it.refused)
+        self.notes().map_or(Puts::default(), |notes| notes.refused)
     }
 
     /// The writes whose clients were told of a success.

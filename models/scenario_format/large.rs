@@ -327,9 +327,10 @@ fn keep_enough(scenario: &Scenario, members: &mut [Member]) {
     // two, because a fault can crash one of them, or put it on the wrong side of a partition.
     let has_free_contact = scenario.clients.iter().flatten().any(|it| it.contact.is_none());
     let others = usize::from(has_free_contact) * (1 + usize::from(has_faults && !is_sloppy));
-    let running = match is_sloppy {
-        true => n + fallbacks - named_down,
-        false => most_owners(members, (per_zone, n), false).min(n) + any_down,
+    let running = if is_sloppy {
+        n + fallbacks - named_down
+    } else {
+        most_owners(members, (per_zone, n), false).min(n) + any_down
     };
     keep(members, (running + others).max(f), |it| !it.is_down);
 }

@@ -102,9 +102,10 @@ impl Scenario {
                 let message = format!("the scenario has no `{part}` that could be left out");
                 let mut names: Vec<String> = self.parts().iter().map(Part::to_string).collect();
                 names.dedup();
-                let help = match names.is_empty() {
-                    true => "leave nothing out".into(),
-                    false => format!("it has {}", names.join(", ")),
+                let help = if names.is_empty() {
+                    "leave nothing out".into()
+                } else {
+                    format!("it has {}", names.join(", "))
                 };
                 return Err(Problem::new(message, help));
             }

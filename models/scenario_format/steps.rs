@@ -153,9 +153,10 @@ impl FromStr for Step {
         let stem = stem(key);
         if !(1..=MAX_KEY_CHARS).contains(&stem.len()) || !stem.chars().all(is_plain) {
             let signs = "letters, digits, `.`, `_`, `/`, `:` and `-`";
-            let help = match key.contains('=') {
-                true => format!("write `{op} KEY`: the values are made up"),
-                false => format!("use 1 to {MAX_KEY_CHARS} {signs}"),
+            let help = if key.contains('=') {
+                format!("write `{op} KEY`: the values are made up")
+            } else {
+                format!("use 1 to {MAX_KEY_CHARS} {signs}")
             };
             return Err(wrong("has a bad key", &help));
         }

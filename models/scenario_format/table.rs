@@ -36,11 +36,10 @@ impl<'t> Source<'t> {
         error: &dynamo_text_files::toml_text::Unreadable,
     ) -> ScenarioError {
         let (offset, message) = (error.offset, &error.message);
-        let help = match message.contains("duplicate key") {
-            true => "write each key once, and `[[client]]` with two brackets before each client",
-            false => {
-                "write `key = value` lines under `[table]` headers, and commas between the items of a list"
-            }
+        let help = if message.contains("duplicate key") {
+            "write each key once, and `[[client]]` with two brackets before each client"
+        } else {
+            "write `key = value` lines under `[table]` headers, and commas between the items of a list"
         };
         let problem = look_alike_at(self.text, offset)
             .unwrap_or_else(|| Problem::new(format!("the text is not TOML, {message}"), help));

@@ -361,9 +361,12 @@ fn compare(((n, r, w), has_bystander): ((u8, u8, u8), bool)) -> (u32, u32) {
         };
         let nodes = n + u8::from(has_bystander);
         let cluster = Cluster { nodes, settings, policy: Policy::default() };
-        let is_asked = |promise: &&Promise| match has_bystander {
-            true => matches!(promise, Promise::Regular | Promise::MonotonicReads),
-            false => **promise != Promise::Converges,
+        let is_asked = |promise: &&Promise| {
+            if has_bystander {
+                matches!(promise, Promise::Regular | Promise::MonotonicReads)
+            } else {
+                **promise != Promise::Converges
+            }
         };
         for &promise in Promise::ALL.iter().filter(is_asked) {
             let answer = Answer::find(&cluster, promise, 1, Limits::default(), &mut |_| true);

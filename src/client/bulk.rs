@@ -314,9 +314,8 @@ impl Bulk {
     pub fn import(&mut self, objects: &[(Key, Object)]) -> Result<()> {
         self.absent.clear();
         objects.chunks(MAX_OBJECTS).try_for_each(|objects| {
-            self.import_once(objects).or_else(|error| match self.refresh() {
-                true => self.import_once(objects),
-                false => Err(error),
+            self.import_once(objects).or_else(|error| {
+                if self.refresh() { self.import_once(objects) } else { Err(error) }
             })
         })
     }

@@ -202,10 +202,7 @@ impl Client {
             return;
         }
         (gets.answers[index], self.current) = (Some(answer), node);
-        match is_result(&gets.answers[index]) {
-            true => gets.missing -= 1,
-            false => self.turn_away(),
-        }
+        if is_result(&gets.answers[index]) { gets.missing -= 1 } else { self.turn_away() }
     }
 
     fn get_request(&mut self, key: &Key, quorum: Option<Quorum>) -> Request {

@@ -211,10 +211,8 @@ impl HistoryFeed {
 
     fn change_disks(&mut self, run: &Watched, before: &State, after: &State) {
         for (old, new) in before.nodes.iter().zip(&after.nodes).filter(|(old, new)| old != new) {
-            let within = |host: &Host| match is_outside(host) {
-                true => BTreeMap::new(),
-                false => run.held(host),
-            };
+            let within =
+                |host: &Host| if is_outside(host) { BTreeMap::new() } else { run.held(host) };
             let (old, new) = (within(old), within(new));
             let all = |held: &BTreeMap<RecordKey, Vec<usize>>, name| {
                 held.get(name)

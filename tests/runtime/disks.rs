@@ -21,10 +21,7 @@ use std::time::Duration;
 /// because that is hundreds of times faster.
 fn torture(trials: u64, snapshots: bool) -> DiskReport {
     let memory = Path::new("/dev/shm");
-    let folder = match memory.is_dir() {
-        true => tempfile::tempdir_in(memory),
-        false => tempfile::tempdir(),
-    };
+    let folder = if memory.is_dir() { tempfile::tempdir_in(memory) } else { tempfile::tempdir() };
     let (folder, stop) = (folder.unwrap(), AtomicBool::new(false));
     torture_disks(folder.path(), 20_071_016, trials, snapshots, &stop).unwrap()
 }

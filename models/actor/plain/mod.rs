@@ -70,9 +70,12 @@ impl ActorEncoding {
                 return Err(EncodingError::Unpinned { client, step: step.to_string() });
             }
         }
-        let refuse = |refused: bool, what: &str, instead| match refused {
-            true => Err(EncodingError::Unsupported { what: what.into(), instead }),
-            false => Ok(()),
+        let refuse = |refused: bool, what: &str, instead| {
+            if refused {
+                Err(EncodingError::Unsupported { what: what.into(), instead })
+            } else {
+                Ok(())
+            }
         };
         let needs_clock = scenario.cluster.versioning.has_stamps();
         let cluster = "use the cluster encoding";
@@ -179,9 +182,10 @@ pub fn observed(model: &ClusterModel, state: &EncodedState) -> State {
         ParticipantState::Node(actor) => {
             let node = actor.node();
             let timers = state.timers_set[index].iter().map(|&(_, timer)| timer).collect();
-            let process = match state.crashed[index] {
-                true => Process::Down(node.store().clone()),
-                false => Process::Up(Node::clone(node)),
+            let process = if state.crashed[index] {
+                Process::Down(node.store().clone())
+            } else {
+                Process::Up(Node::clone(node))
             };
             Some(Hashed::new(Host { process, timers }))
         }

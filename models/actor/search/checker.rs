@@ -143,7 +143,9 @@ impl<M: Judged> Model for Watched<M> {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        with_dummy(numbered(self.properties.iter().map(|it| (it.expectation.clone(), it.name))))
+        with_dummy(numbered(
+            self.properties.iter().map(|property| (property.expectation.clone(), property.name)),
+        ))
     }
 }
 
@@ -194,7 +196,9 @@ pub(super) struct Searched<A> {
 
 impl<A> Searched<A> {
     pub(super) fn exploration(mut self, asked: &[Question]) -> Exploration<A> {
-        let refuted = asked.iter().filter_map(|&it| Some((it, self.runs.remove(it.name())?)));
+        let refuted = asked
+            .iter()
+            .filter_map(|&property| Some((property, self.runs.remove(property.name())?)));
         Exploration { refuted: refuted.collect(), ..self.effort }
     }
 }

@@ -30,14 +30,17 @@ pub fn on_actors(
     // Skip Stateright's search if all the properties are about convergence or availability.
     // Stateright cannot prove these properties, so our engine would have to search the same states
     // again.
-    let needs_stateright = asked.iter().any(|it| !it.is_about_continuations());
+    let needs_stateright = asked.iter().any(|property| !property.is_about_continuations());
     let Some(order) = order.filter(|_| needs_stateright) else {
         return (by_our_engine(&actors, asked, limits, report), None);
     };
-    actors.claims.retain(|it| it.flag().is_none_or(|flag| asked.contains(&flag)));
+    actors.claims.retain(|claim| claim.flag().is_none_or(|flag| asked.contains(&flag)));
     let (mut first, runs) = by_stateright(&actors, order, limits, report);
-    first.refuted.extend(actors.claims.iter().zip(runs).filter_map(|(it, run)| it.flag().zip(run)));
-    let is_open = |it: &Property| it.is_about_continuations() && first.trace(*it).is_none();
+    first
+        .refuted
+        .extend(actors.claims.iter().zip(runs).filter_map(|(claim, run)| claim.flag().zip(run)));
+    let is_open =
+        |property: &Property| property.is_about_continuations() && first.trace(*property).is_none();
     let (open, ended): (Vec<_>, Vec<_>) = asked.iter().copied().partition(is_open);
     if open.is_empty() || first.hit_limit() {
         return (first, None);
@@ -51,7 +54,7 @@ pub fn on_actors(
     let both = Exploration {
         stopped: second.stopped.filter(|_| is_early || second.hit_limit()),
         elapsed: first.elapsed + second.elapsed,
-        progress: std::cmp::max_by_key(first.progress, second.progress, |it| it.unique),
+        progress: std::cmp::max_by_key(first.progress, second.progress, |progress| progress.unique),
         marks: first.marks.with(second.marks),
         ..first
     };
@@ -78,11 +81,13 @@ pub fn own_on_actors(
     }
     let (space, indexes) =
         (ActorSpace { actors: &actors, own, checks_convergence: false }, 0..own.len() as u8);
-    let asked = indexes.clone().map(|it| engine::Property::new(it, PropertyKind::Invariant));
-    let search = Search::named(&space, asked.collect(), |it| it.number()).limits(limits);
-    let mut found =
-        search.progress(report).breadth_first().map(|it| actors.packed.unpack_action(it.action));
-    let runs = indexes.map(|it| found.trace(it).map(Vec::from)).collect();
+    let asked = indexes.clone().map(|index| engine::Property::new(index, PropertyKind::Invariant));
+    let search = Search::named(&space, asked.collect(), |index| index.number()).limits(limits);
+    let mut found = search
+        .progress(report)
+        .breadth_first()
+        .map(|step| actors.packed.unpack_action(step.action));
+    let runs = indexes.map(|index| found.trace(index).map(Vec::from)).collect();
     found.refuted.clear();
     (found.map_properties(|_| unreachable!("no run is left")), runs)
 }
@@ -104,7 +109,8 @@ pub fn eventually_on_actors(
     let is_bounded = actors.bound.is_some();
     let asked = if is_bounded { asked_within_bound(&[Converges]) } else { vec![Converges] };
     let space = ActorSpace { actors, own, checks_convergence: true };
-    let mut found = search::of(&space, &asked, limits, report).breadth_first().map(|it| it.action);
+    let mut found =
+        search::of(&space, &asked, limits, report).breadth_first().map(|step| step.action);
     let mut lasso = found.trace(Converges).map(Vec::from);
     let stuck = found.trace(CanConverge).map(Vec::from);
     found.refuted.clear();
@@ -156,9 +162,9 @@ fn by_our_engine(
     if !actors.history.is_kept() && actors.bound.is_none() && actors.repeating.is_none() {
         return actors.packed.unpacked(actors.packed.in_memory(asked, false, limits, report));
     }
-    let checks_convergence = asked.iter().any(|it| it.is_about_convergence());
+    let checks_convergence = asked.iter().any(|property| property.is_about_convergence());
     let asked = if actors.bound.is_some() { &asked_within_bound(asked) } else { asked };
     let space = ActorSpace { actors, own: &[], checks_convergence };
     let found = search::of(&space, asked, limits, report).breadth_first();
-    found.map(|it| actors.packed.unpack_action(it.action))
+    found.map(|step| actors.packed.unpack_action(step.action))
 }

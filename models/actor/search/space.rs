@@ -65,7 +65,7 @@ impl Space for ActorSpace<'_> {
         state
             .as_ref()
             .filter(|_| !next.is_beyond)
-            .map(|it| self.actors.step(it, &next.action, marks))
+            .map(|state| self.actors.step(state, &next.action, marks))
     }
 
     fn violated(&self, state: &Self::State) -> Violated {
@@ -86,8 +86,8 @@ impl Space for ActorSpace<'_> {
         known: &mut Known,
     ) -> Violated {
         let is_forced = |state| self.bound(state).is_some_and(|(bound, at)| bound.is_forced(at));
-        let probed = state.as_ref().filter(|it| self.own.is_empty() && !is_forced(it));
-        probed.map(|it| self.actors.violated_ahead(it, open, known)).unwrap_or_default()
+        let probed = state.as_ref().filter(|state| self.own.is_empty() && !is_forced(state));
+        probed.map(|state| self.actors.violated_ahead(state, open, known)).unwrap_or_default()
     }
 
     fn wanted(&self) -> Marks {
@@ -107,7 +107,7 @@ impl Space for ActorSpace<'_> {
     }
 
     fn held_back(&self, state: &Self::State) -> Vec<Duty> {
-        self.unfinished(state).map_or(Vec::new(), |it| self.actors.held_back(it))
+        self.unfinished(state).map_or(Vec::new(), |state| self.actors.held_back(state))
     }
 
     fn kind(&self, next: &Move) -> u8 {

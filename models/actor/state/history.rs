@@ -219,9 +219,10 @@ impl Operations {
         let writes: Writes = match (answer, self.sent.contains_key(&id)) {
             (Answer::Stored { .. }, true) => return self.end(id, Ret::Stored),
             (Answer::Refused(_), _) => return self.end(id, Ret::Refused),
-            (Answer::Found { siblings, .. }, false) => {
-                siblings.iter().map(|it| self.write_of(&key, it.by, &it.value)).collect()
-            }
+            (Answer::Found { siblings, .. }, false) => siblings
+                .iter()
+                .map(|sibling| self.write_of(&key, sibling.by, &sibling.value))
+                .collect(),
             (Answer::NotFound { deletes, .. }, false) => {
                 deletes.iter().map(|by| self.write_of(&key, *by, &None)).collect()
             }
@@ -236,7 +237,7 @@ impl Operations {
     /// chooses among writes with equal values, such as deletes. Returns `INVENTED` if none matches.
     fn write_of(&self, key: &Key, label: RequestId, value: &Option<Value>) -> RequestId {
         let is_it =
-            |id: &RequestId| self.sent.get(id).is_some_and(|it| (&it.0, &it.1) == (key, value));
+            |id: &RequestId| self.sent.get(id).is_some_and(|put| (&put.0, &put.1) == (key, value));
         let others = self.sent.keys().copied().filter(|_| value.is_some());
         [label].into_iter().chain(others).find(is_it).unwrap_or(INVENTED)
     }

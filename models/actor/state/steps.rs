@@ -168,7 +168,10 @@ impl Steps {
                 Effect::Reply { id, answer } => (self.client(id), Msg::Answer(id, answer)),
                 _ => return true,
             };
-            state.network.iter_deliverable().any(|it| (it.dst, it.msg) == (dst, &msg))
+            state
+                .network
+                .iter_deliverable()
+                .any(|envelope| (envelope.dst, envelope.msg) == (dst, &msg))
         });
         (Host { process: Process::Up(node), timers }, effects)
     }

@@ -99,9 +99,10 @@ impl Incident {
     /// separate budget. That keeps each search small.
     fn budgets(&self, faults: u8) -> Vec<FaultCounts> {
         let most = self.faults.iter().map(|(fault, times)| (fault, times.min(faults)));
-        match self.property.is_about_continuations() && faults == 1 {
-            true => most.map(|one| [one].into_iter().collect()).collect(),
-            false => vec![most.collect()],
+        if self.property.is_about_continuations() && faults == 1 {
+            most.map(|one| [one].into_iter().collect()).collect()
+        } else {
+            vec![most.collect()]
         }
     }
 

@@ -126,9 +126,10 @@ impl ClusterModel {
         }
         let (ghost, missing) = (&state.run.ghost, state.run.ghost.lost(held));
         let lost = || ghost.lost(self.merge_of(&self.disks(state), ghost, |_, _| true));
-        match missing.is_empty() || missing.without(lost()).is_empty() {
-            true => Ok(()),
-            false => Err(Disagreement::Stranded),
+        if missing.is_empty() || missing.without(lost()).is_empty() {
+            Ok(())
+        } else {
+            Err(Disagreement::Stranded)
         }
     }
 

@@ -165,10 +165,10 @@ impl Model {
             }
             if outcome != Outcome::Proved {
                 let shown = failures.iter().filter(|it| it.outcome == Outcome::Failed).count();
-                let counterexample = match outcome == Outcome::Failed && shown < MAX_COUNTEREXAMPLES
-                {
-                    true => obligation.counterexample(solver, limit).unwrap_or_default(),
-                    false => Vec::new(),
+                let counterexample = if outcome == Outcome::Failed && shown < MAX_COUNTEREXAMPLES {
+                    obligation.counterexample(solver, limit).unwrap_or_default()
+                } else {
+                    Vec::new()
                 };
                 failures.push(Failure { statement, outcome, counterexample });
             }

@@ -76,9 +76,10 @@ impl Watcher {
                     ..
                 }
             );
-        self.memory = match may_touch_all {
-            true => node.progress(node.pending()),
-            false => node.progress(request_of(input)),
+        self.memory = if may_touch_all {
+            node.progress(node.pending())
+        } else {
+            node.progress(request_of(input))
         };
         if node.settings().reap {
             let mut keys =

@@ -90,16 +90,17 @@ impl Counter {
                 "the acknowledged adds give {sum}, and no choice of the adds without an answer gives the rest"
             );
             return [Property::Regular, Property::NoFalseConcurrency]
-                .map(|it| (it, why.clone()))
+                .map(|property| (property, why.clone()))
                 .into();
         }
         let expected = if least == most { sum.to_string() } else { format!("{least} to {most}") };
         // Find the likely cause of the wrong sum. `by_loss` is the largest error that lost adds can
         // explain. `may_repeat` says whether an add that was counted twice could explain the error
         // too.
-        let (side, error, by_loss, may_repeat) = match value < least {
-            true => ("low", least - value, sure.most, sure.least + open.least < 0),
-            false => ("high", value - most, -sure.least, sure.most + open.most > 0),
+        let (side, error, by_loss, may_repeat) = if value < least {
+            ("low", least - value, sure.most, sure.least + open.least < 0)
+        } else {
+            ("high", value - most, -sure.least, sure.most + open.most > 0)
         };
         let is_loss = by_loss > 0 && (error <= by_loss || !may_repeat);
         let cause = match (is_loss, is_final) {
@@ -112,11 +113,15 @@ impl Counter {
             (false, _) => "an add counts that failed, or that nobody made",
         };
         let why = format!("that is {error} too {side}, for the adds give {expected}; {cause}");
-        let also = match is_loss {
-            true => is_final.then_some(Property::NoLostWrite),
-            false => Some(Property::NoFalseConcurrency),
+        let also = if is_loss {
+            is_final.then_some(Property::NoLostWrite)
+        } else {
+            Some(Property::NoFalseConcurrency)
         };
-        also.into_iter().chain([Property::Regular]).map(|it| (it, why.clone())).collect()
+        also.into_iter()
+            .chain([Property::Regular])
+            .map(|property| (property, why.clone()))
+            .collect()
     }
 }
 

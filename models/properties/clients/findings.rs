@@ -54,7 +54,9 @@ impl Findings {
         if store == Store::Counter {
             // Skip the session guarantees for a counter. A read returns only a sum, which does not
             // show which adds the session has seen.
-            judged.retain(|it| !matches!(it, Property::ReadYourWrites | Property::MonotonicReads));
+            judged.retain(|property| {
+                !matches!(property, Property::ReadYourWrites | Property::MonotonicReads)
+            });
         }
         let finding =
             |property| Finding { property, verdict: Verdict::Holds, violations: 0, why: None };
@@ -105,8 +107,9 @@ impl Findings {
     pub(super) fn all(mut self) -> Vec<Finding> {
         const IMPLIED: [Property; 3] =
             [Property::ReadYourWrites, Property::MonotonicReads, Property::Regular];
-        let is_linearizable =
-            self.of(Property::Linearizable).is_some_and(|it| it.verdict == Verdict::Holds);
+        let is_linearizable = self
+            .of(Property::Linearizable)
+            .is_some_and(|finding| finding.verdict == Verdict::Holds);
         for finding in self.0.iter_mut().filter(|_| is_linearizable) {
             if finding.verdict == Verdict::Inconclusive && IMPLIED.contains(&finding.property) {
                 (finding.verdict, finding.why) = (Verdict::Holds, None);

@@ -399,7 +399,7 @@ impl Key {
                     Action::Read(values) => format!("returned {}", list(&values)),
                     Action::Write(_) => "succeeded".into(),
                 };
-                let possible: Vec<String> = possible.iter().map(|it| list(it)).collect();
+                let possible: Vec<String> = possible.iter().map(|values| list(values)).collect();
                 let possible = possible.join(", or ");
                 format!(
                     "No order of the operations explains the answer to line {line}: it {did}, but {key} could \

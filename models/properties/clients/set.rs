@@ -82,20 +82,21 @@ impl Writes {
         if self.youngest.last().is_none_or(|last| last.called < write.called) {
             self.youngest.push(write);
         }
-        self.oldest.truncate(self.oldest.partition_point(|it| it.called < write.called));
+        self.oldest.truncate(self.oldest.partition_point(|other| other.called < write.called));
         self.oldest.push(write);
     }
 
     /// Of the writes that were acknowledged before `moment`, returns the one that started last.
     fn latest_before(&self, moment: u64) -> Option<&Write> {
-        self.youngest[..self.youngest.partition_point(|it| it.acknowledged < moment)].last()
+        self.youngest[..self.youngest.partition_point(|write| write.acknowledged < moment)].last()
     }
 
     /// Considers the writes that are unanswered, or were acknowledged at `moment` or later, and
     /// returns their earliest start time. A write that starts at `moment` replaces none of them.
     fn surviving(&self, moment: u64) -> Option<u64> {
-        let first = self.oldest.get(self.oldest.partition_point(|it| it.acknowledged < moment));
-        first.map(|it| it.called).into_iter().chain(self.unanswered.first().copied()).min()
+        let first =
+            self.oldest.get(self.oldest.partition_point(|write| write.acknowledged < moment));
+        first.map(|write| write.called).into_iter().chain(self.unanswered.first().copied()).min()
     }
 }
 
@@ -182,8 +183,8 @@ impl Set {
             if !present.insert(value) {
                 wrong.push((Property::NoFalseConcurrency, format!("{value} is there twice")));
             }
-            if self.elements.get(value).is_none_or(|it| it.adds.surviving(0).is_none()) {
-                let why = match self.elements.get(value).and_then(|it| it.failed) {
+            if self.elements.get(value).is_none_or(|element| element.adds.surviving(0).is_none()) {
+                let why = match self.elements.get(value).and_then(|element| element.failed) {
                     Some((call, answer)) => {
                         format!("whose add failed in lines {call} and {answer}")
                     }
@@ -231,14 +232,18 @@ fn check(
     known: &mut Known,
     wrong: &mut Vec<(Property, String)>,
 ) {
-    let (explaining, opposite) = match is_present {
-        true => (&element.adds, &element.removes),
-        false => (&element.removes, &element.adds),
+    let (explaining, opposite) = if is_present {
+        (&element.adds, &element.removes)
+    } else {
+        (&element.removes, &element.adds)
     };
     let is_missed = |write: &&Write| explaining.surviving(write.called).is_none();
-    let say = |write: &Write, which: &str| match is_present {
-        true => format!("{name} is back after the remove of line {}, {which}", write.line),
-        false => format!("it misses {name} of line {}, {which}", write.line),
+    let say = |write: &Write, which: &str| {
+        if is_present {
+            format!("{name} is back after the remove of line {}, {which}", write.line)
+        } else {
+            format!("it misses {name} of line {}, {which}", write.line)
+        }
     };
     if let Some(write) = opposite.latest_before(read.called).filter(is_missed) {
         wrong.push((Property::Regular, say(write, "which was acknowledged before")));
@@ -253,9 +258,10 @@ fn check(
     match explaining.surviving(known.seen) {
         Some(called) => known.seen = known.seen.max(called),
         None => {
-            let why = match is_present {
-                true => format!("{name} is back, although it had read that {name} was removed"),
-                false => format!("it misses {name}, which it had read before"),
+            let why = if is_present {
+                format!("{name} is back, although it had read that {name} was removed")
+            } else {
+                format!("it misses {name}, which it had read before")
             };
             wrong.push((Property::MonotonicReads, why));
             known.seen = explaining.surviving(0).unwrap_or_default();

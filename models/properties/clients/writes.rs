@@ -114,9 +114,10 @@ impl Writes {
         read: &[Number],
         line: u64,
     ) -> Number {
-        let covers = match self.is_register {
-            true => self.covered_by([read, &self.frontier].concat()),
-            false => self.covered_by(read.to_vec()),
+        let covers = if self.is_register {
+            self.covered_by([read, &self.frontier].concat())
+        } else {
+            self.covered_by(read.to_vec())
         };
         let number = self.next;
         self.next += 1;
@@ -133,9 +134,10 @@ impl Writes {
         let moment = self.moment;
         let Some(past) = self.get(write) else { return };
         let (covers, is_replaced) = (past.covers.clone(), past.replaced.is_some());
-        let successor = match past.is_delete {
-            true => Successor::Delete { line: past.line },
-            false => Successor::Value(past.name.clone()),
+        let successor = if past.is_delete {
+            Successor::Delete { line: past.line }
+        } else {
+            Successor::Value(past.name.clone())
         };
         for older in covers {
             if let Some(past) = self.get_mut(older).filter(|past| past.replaced.is_none()) {
@@ -238,9 +240,10 @@ impl Writes {
             let mut deletes = self.kept.iter().filter(|delete| delete.is_delete);
             past.is_deleted || deletes.any(|delete| covers(delete.number, past))
         };
-        let is_missed = |past: &&Past| match self.is_register {
-            true => returned.known.iter().all(|r| past.covers.binary_search(r).is_ok()),
-            false => {
+        let is_missed = |past: &&Past| {
+            if self.is_register {
+                returned.known.iter().all(|r| past.covers.binary_search(r).is_ok())
+            } else {
                 !returned.known.iter().any(|newer| covers(*newer, past))
                     && !past.is_delete
                     && !may_be_deleted(past)
@@ -266,22 +269,30 @@ impl Writes {
     pub(super) fn gone_back(&self, returned: &Returned, wanted: &[Number]) -> Found<&Past> {
         let known = || returned.known.iter().copied();
         let is_undone = |write: &&Number| {
-            !known().any(|it| it == **write || self.covers(it, **write))
-                && known().any(|it| self.covers(**write, it))
+            !known().any(|other| other == **write || self.covers(other, **write))
+                && known().any(|other| self.covers(**write, other))
         };
         let undone = wanted.iter().filter(|_| !self.is_register).find(is_undone);
-        undone.and_then(|it| self.get(*it)).map_or_else(|| self.missed(returned, wanted), Found::It)
+        undone
+            .and_then(|number| self.get(*number))
+            .map_or_else(|| self.missed(returned, wanted), Found::It)
     }
 
     /// Returns the writes that a session now knows to be deleted. These are the writes in `seen`,
     /// its previous read, that are absent from `returned` and whose absence only a delete can
     /// explain. The result also includes the older writes that they had replaced.
     pub(super) fn vanished(&self, seen: &[Number], returned: &Returned) -> Vec<Number> {
-        let values =
-            || returned.known.iter().filter_map(|it| self.get(*it)).filter(|it| !it.is_delete);
+        let values = || {
+            returned
+                .known
+                .iter()
+                .filter_map(|number| self.get(*number))
+                .filter(|write| !write.is_delete)
+        };
         let is_gone = |write: &Number| {
-            !values().any(|it| self.is_register || it.number == *write || it.covers.contains(write))
-                && matches!(self.missed(returned, &[*write]), Found::Nothing)
+            !values().any(|value| {
+                self.is_register || value.number == *write || value.covers.contains(write)
+            }) && matches!(self.missed(returned, &[*write]), Found::Nothing)
         };
         self.covered_by(
             seen.iter().copied().filter(|_| returned.unknown.is_none()).filter(is_gone).collect(),

@@ -66,9 +66,10 @@ impl Both {
             }
             Step::Copy(number) => {
                 let Some(put) = pick(number) else { return };
-                match self.held.has(put) {
-                    true => self.long.release(put as Write),
-                    false => self.long.hold(put as Write),
+                if self.held.has(put) {
+                    self.long.release(put as Write)
+                } else {
+                    self.long.hold(put as Write)
                 }
                 self.held = Puts(self.held.0 ^ 1 << put);
             }

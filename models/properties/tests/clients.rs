@@ -128,7 +128,8 @@ impl World {
     }
 
     fn end(&mut self, client: usize, open: &Open, what: u8, luck: u8) -> EventKind {
-        let is_applied = |world: &World, write| world.states.iter().any(|it| it.contains(&write));
+        let is_applied =
+            |world: &World, write| world.states.iter().any(|state| state.contains(&write));
         match open.write {
             _ if what.is_multiple_of(8) => {
                 // The client gets no answer, so it starts a new session. It keeps only its latest
@@ -193,7 +194,10 @@ impl World {
             // been deleted. A write may have been deleted by any delete, except by the older
             // deletes that the write itself replaced.
             (_, []) => wanted.iter().any(|write| {
-                !self.deletes.iter().any(|it| it == write || !covers(*write).contains(it))
+                !self
+                    .deletes
+                    .iter()
+                    .any(|delete| delete == write || !covers(*write).contains(delete))
             }),
             (_, [one, ..]) => {
                 wanted.iter().any(|write| write != one && covers(*write).contains(one))
@@ -205,15 +209,15 @@ impl World {
             && self.deletes.iter().all(is_replaced);
         let covered = self.history.covered_by(returned);
         let is_older = |wanted: &[Write]| {
-            let mut missing = wanted.iter().filter(|it| !covered.contains(it));
-            missing.any(|it| returned.iter().any(|old| covers(*it).contains(old)))
+            let mut missing = wanted.iter().filter(|write| !covered.contains(write));
+            missing.any(|missed| returned.iter().any(|old| covers(*missed).contains(old)))
         };
         let Client { own, seen, vanished, .. } = &self.clients[client];
         let mut judged = vec![
             (Property::ReadYourWrites, is_older(own)),
             (
                 Property::MonotonicReads,
-                is_older(seen) || returned.iter().any(|it| vanished.contains(it)),
+                is_older(seen) || returned.iter().any(|write| vanished.contains(write)),
             ),
             (Property::Regular, returned.iter().any(is_replaced) || nothing_is_old),
             (Property::Regular, misses(&open.acknowledged)),
@@ -224,10 +228,11 @@ impl World {
         if self.store == Store::Siblings {
             judged.push((Property::NoFalseConcurrency, self.history.has_order_within(returned)));
         }
-        let is_gone = |it: &&Write| {
-            !covered.contains(it) && (self.store == Store::Siblings || returned.is_empty())
+        let is_gone = |write: &&Write| {
+            !covered.contains(write) && (self.store == Store::Siblings || returned.is_empty())
         };
-        let gone = Vec::from_iter(seen.iter().filter(is_gone).flat_map(|it| covers(*it)).copied());
+        let gone =
+            Vec::from_iter(seen.iter().filter(is_gone).flat_map(|gone| covers(*gone)).copied());
         self.clients[client].vanished.extend(gone);
         self.wrong.extend(judged.iter().filter(|(_, wrong)| *wrong).map(|(property, _)| *property));
     }

@@ -96,7 +96,7 @@ fn names(store: Store, value: i64) -> Vec<Name> {
         Store::Counter => vec![value],
         _ => (0..ELEMENTS).filter(|element| value >> element & 1 == 1).collect(),
     };
-    all.iter().map(|it| it.to_string().into()).collect()
+    all.iter().map(|element| element.to_string().into()).collect()
 }
 
 fn is_linearizable(
@@ -134,7 +134,9 @@ fn is_regular(store: Store, calls: &[Call]) -> bool {
     };
     calls.iter().all(|call| match (call.action, store) {
         (Action::Read(value), Store::Counter) => explains(call, value, -1),
-        (Action::Read(value), _) => (0..ELEMENTS).all(|it| explains(call, value, 1 << it)),
+        (Action::Read(value), _) => {
+            (0..ELEMENTS).all(|element| explains(call, value, 1 << element))
+        }
         _ => true,
     })
 }

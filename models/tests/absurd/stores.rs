@@ -52,13 +52,14 @@ fn with_siblings(mut effects: Effects, change: fn(RequestId, &mut Vec<Written>))
             _ => continue,
         };
         change(*id, &mut siblings);
-        *answer = match siblings.iter().all(|it| it.value.is_none()) {
-            true => Answer::NotFound {
+        *answer = if siblings.iter().all(|it| it.value.is_none()) {
+            Answer::NotFound {
                 deletes: siblings.iter().map(|it| it.by).collect(),
                 context,
                 replicas,
-            },
-            false => Answer::Found { siblings, context, replicas },
+            }
+        } else {
+            Answer::Found { siblings, context, replicas }
         };
     }
     effects

@@ -112,9 +112,12 @@ fn markdown(section: usize) -> String {
 #[test]
 fn the_report_shows_the_table() {
     let (report, mut sections) = (fs::read_to_string(REPORT).unwrap(), 0..3);
-    let render = |paragraph: &str| match paragraph.starts_with("| configuration |") {
-        true => markdown(sections.next().expect("the report has three such tables")),
-        false => paragraph.into(),
+    let render = |paragraph: &str| {
+        if paragraph.starts_with("| configuration |") {
+            markdown(sections.next().expect("the report has three such tables"))
+        } else {
+            paragraph.into()
+        }
     };
     let rendered = report.split("\n\n").map(render).collect::<Vec<_>>().join("\n\n");
     assert!(sections.is_empty(), "the report lacks a table");

@@ -88,11 +88,12 @@ fn count_at_once(model: &ClusterModel, state: &State, action: &Action) -> State 
     let nodes = 0..after.nodes.len() as u64;
     nodes.fold(after, |after, id| {
         let gains = after.host(node(id)).disk().get(&RecordKey::Refill).is_some();
-        match gains {
-            true => with_disk(&after, node(id), |disk| {
+        if gains {
+            with_disk(&after, node(id), |disk| {
                 disk.remove(&RecordKey::Refill, Durability::Durable);
-            }),
-            false => after,
+            })
+        } else {
+            after
         }
     })
 }

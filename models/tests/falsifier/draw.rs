@@ -89,13 +89,10 @@ pub(super) fn claim(rng: &mut Rng) -> Claim {
 fn kept(cluster: &Cluster, promise: Promise, most: u8) -> Option<Terms> {
     let limits = super::limits(MAX_ANSWER_STATES);
     // The suggested remedies are not needed here, so their searches are stopped at once.
-    let answer = match is_settled(cluster, promise, most) {
-        true => {
-            Answer::find(cluster, promise, most, Limits { states: Some(0), ..limits }, &mut |_| {
-                true
-            })
-        }
-        false => Answer::searched(cluster, promise, most, limits, &mut |_| true),
+    let answer = if is_settled(cluster, promise, most) {
+        Answer::find(cluster, promise, most, Limits { states: Some(0), ..limits }, &mut |_| true)
+    } else {
+        Answer::searched(cluster, promise, most, limits, &mut |_| true)
     };
     let Answer { broken_by, is_example, mut terms, .. } = answer.expect("a cluster");
     for way in broken_by? {
@@ -112,10 +109,8 @@ pub(super) fn scenario(claim: &Claim, rng: &mut Rng) -> Scenario {
     let more = cluster.nodes + one_of(rng, &[0, 0, 1]);
     cluster.nodes = more.min(terms.most_nodes.unwrap_or(MAX_NODES));
     let (mut clients, schedule) = scripts(claim, rng);
-    let key = match rng.random_bool(0.3) {
-        true => format!("k~{}", rng.random_range(1..1000)),
-        false => "k".into(),
-    };
+    let key =
+        if rng.random_bool(0.3) { format!("k~{}", rng.random_range(1..1000)) } else { "k".into() };
     for step in clients.iter_mut().flatten() {
         step.key = key.clone();
         step.contact = rng.random_bool(0.8).then(|| rng.random_range(0..cluster.nodes));

@@ -124,9 +124,10 @@ fn every_mistake_is_noticed() {
     }
     for (found, (number, mistake)) in found.iter_mut().zip(&asked) {
         if found.is_none() && mistake.caught_by < Catcher::Verdicts {
-            *found = match is_reduction(mistake) {
-                true => copy.reductions(*number).map(|said| (Catcher::Reductions, said)),
-                false => copy.test(*number).map(|said| (Catcher::CoreTests, said)),
+            *found = if is_reduction(mistake) {
+                copy.reductions(*number).map(|said| (Catcher::Reductions, said))
+            } else {
+                copy.test(*number).map(|said| (Catcher::CoreTests, said))
             };
             tell(mistake, found);
         }

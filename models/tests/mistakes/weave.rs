@@ -123,9 +123,10 @@ fn planted(source: &str, part: Range<usize>, mut places: &[&Place]) -> String {
         let choice =
             format!("if crate::planted({}) {{ {} }} else {{ {old} }}", place.number, place.new);
         text += &source[at..place.text.start];
-        match old.ends_with([';', '}']) {
-            true => text += &choice,
-            false => text += &format!("({choice})"),
+        if old.ends_with([';', '}']) {
+            text += &choice
+        } else {
+            text += &format!("({choice})")
         }
         (at, places) = (place.text.end, after);
     }

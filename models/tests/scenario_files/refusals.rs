@@ -179,11 +179,10 @@ fn what_is_not_toml_is_refused_with_line_and_column() {
         let message = refused(&edited(from, to));
         let start = format!("x.toml:{line}:{column}: the text is not TOML, ");
         assert!(message.starts_with(&start), "{to}: {message}");
-        let help = match message.contains("duplicate key") {
-            true => ": write each key once, and `[[client]]` with two brackets before each client",
-            false => {
-                ": write `key = value` lines under `[table]` headers, and commas between the items of a list"
-            }
+        let help = if message.contains("duplicate key") {
+            ": write each key once, and `[[client]]` with two brackets before each client"
+        } else {
+            ": write `key = value` lines under `[table]` headers, and commas between the items of a list"
         };
         assert!(message.ends_with(help), "{message}");
         assert!(!message.contains('\n'), "{message}");

@@ -75,8 +75,10 @@ impl Membership {
             return other.clone();
         }
         if heals && self.has_other_layout_than(other) {
-            return core::cmp::max_by_key(self, other, |it| LayoutHash::of_layout(it.current()))
-                .clone();
+            return core::cmp::max_by_key(self, other, |side| {
+                LayoutHash::of_layout(side.current())
+            })
+            .clone();
         }
         let base = self.with_better_addresses(other);
         let change = match (&self.known.change, &other.known.change) {
@@ -103,7 +105,7 @@ impl Membership {
     /// withdrawal.
     fn with_better_addresses<'a>(&'a self, other: &'a Membership) -> &'a Membership {
         let rank =
-            |it: &Membership| Some((it.change()?.stage, LayoutHash::of_layout(it.current())));
+            |side: &Membership| Some((side.change()?.stage, LayoutHash::of_layout(side.current())));
         let differ = self.version() == 0 && self.current() != other.current();
         if differ && rank(other) > rank(self) { other } else { self }
     }
@@ -124,7 +126,7 @@ impl Membership {
             self.current()
                 .members()
                 .iter()
-                .all(|it| change.declared.get(&it.id) >= Some(&CONTESTED))
+                .all(|member| change.declared.get(&member.id) >= Some(&CONTESTED))
         };
         self.change().is_some_and(is_marked)
     }
@@ -150,7 +152,8 @@ impl Membership {
     }
 
     fn moves_to(&self) -> Option<&Layout> {
-        let change = self.change().filter(|it| it.stage > Stage::Proposed && !self.is_withdrawal());
+        let change =
+            self.change().filter(|change| change.stage > Stage::Proposed && !self.is_withdrawal());
         change.map(|change| &change.layout)
     }
 }

@@ -22,7 +22,7 @@ const FIRST_BYTES: usize = 128;
 impl Leaf {
     /// Returns the number of entries, and the byte offset of the first entry.
     fn head(&self) -> (u64, usize) {
-        let head = self.0.get(COUNT_AT..).and_then(|it| postcard::take_from_bytes(it).ok());
+        let head = self.0.get(COUNT_AT..).and_then(|bytes| postcard::take_from_bytes(bytes).ok());
         head.map_or((0, 0), |(count, rest)| (count, self.0.len() - rest.len()))
     }
 

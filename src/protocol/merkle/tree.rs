@@ -118,9 +118,10 @@ impl<S: Store + ?Sized> Editor<'_, S> {
         };
         let (nibble, below) = path.toward(&change.path)?;
         let child = self.changed(below, change)?;
-        match child.is_empty() {
-            true => children.remove(&nibble),
-            false => children.insert(nibble, child.summary()),
+        if child.is_empty() {
+            children.remove(&nibble)
+        } else {
+            children.insert(nibble, child.summary())
         };
         self.write(below, child);
         let node = TreeNode::Branch(children);

@@ -31,6 +31,48 @@ pub(super) fn hand_over_request(base: &mut Base, request: &Request) {
     }
 }
 
+/// Re-creates a bug in which a delete skips the owners of the next layout. Returns the replicas that
+/// such a delete writes, or `None` if the bug is off or `object` is not deleted.
+pub(super) fn targets_of_delete(
+    base: &Base,
+    key: &Key,
+    object: &Object,
+    quorum: Quorum,
+) -> Option<Vec<Target>> {
+    let is_affected = base.policy().has(Wrong::MovingDeletesKept) && object.is_deleted();
+    is_affected.then(|| base.read_targets(key, quorum))
+}
+
+/// Museum bug E5: the coordinator counts messages, not replicas. Returns the replica for which an
+/// answer of `from` counts, which is `from` unless the bug is on.
+pub(super) fn counted_as(base: &Base, tally: &Tally, from: NodeId) -> NodeId {
+    if !base.policy().has(Wrong::TallyOfMessages) {
+        return from;
+    }
+    tally.silent().next().unwrap_or(from)
+}
+
+/// Re-creates a bug of blocking read repair. During a layout change, a node can be an owner in one
+/// layout, although the get has read it as a fallback for another node. The bug drops such an owner
+/// from `quorums`. If some fallback was asked in place of that owner, the fallback counts instead.
+pub(super) fn drop_moving_fallbacks(
+    base: &Base,
+    read: &Tally,
+    asked: &[Target],
+    quorums: &mut [BTreeSet<NodeId>],
+) {
+    if !base.policy().has(Wrong::MovingFallbackDropped) {
+        return;
+    }
+    let voter = |&owner: &NodeId| match read.home(owner) {
+        Some(_) => asked.iter().find(|one| one.home == Some(owner)).map(|one| one.node),
+        None => Some(owner),
+    };
+    for owners in quorums {
+        *owners = owners.iter().filter_map(voter).collect();
+    }
+}
+
 /// Re-creates a bug in the choice of fallbacks: takes the next healthy nodes of `list`, even if
 /// they are still fetching the key in a layout change. Returns `None` if that bug is not enabled,
 /// and the caller then chooses the fallbacks correctly.

@@ -177,7 +177,8 @@ impl Level {
         asked: NodeId,
         zone: impl Fn(NodeId) -> Zone,
     ) -> Vec<Demand> {
-        let beside = |node| owners.iter().copied().filter(|it| zone(*it) == zone(node)).collect();
+        let beside =
+            |node| owners.iter().copied().filter(|owner| zone(*owner) == zone(node)).collect();
         let mut demands = Vec::new();
         for (count, counts_fallbacks) in [(self.replicas, true), (self.owners, false)] {
             let Some(count) = count else { continue };
@@ -245,8 +246,9 @@ impl FromStr for Count {
         }
         let name = crate::names::plain(text);
         let aliases = [("local-one", 1), ("two", 2), ("three", 3)]
-            .map(|(name, it)| (name, Count::Number(it)));
-        let count = Count::NAMES.iter().chain(&aliases).find(|it| it.0 == name).map(|it| it.1);
+            .map(|(name, number)| (name, Count::Number(number)));
+        let count =
+            Count::NAMES.iter().chain(&aliases).find(|named| named.0 == name).map(|named| named.1);
         count.ok_or_else(|| unknown("level", text, &Count::NAMES.map(|(name, _)| name)))
     }
 }

@@ -223,12 +223,15 @@ impl Tally {
             })
         };
         let (owners, need) = (demand.owners.iter().copied(), demand.need);
-        let got = owners.clone().filter(|it| answers(&self.yes, *it)).count() as u8;
-        let possible = owners.filter(|it| answers(&self.yes, *it) || answers(&self.silent, *it));
-        let standing = match () {
-            () if got >= need => Standing::Reached,
-            () if possible.count() < need.into() => Standing::Failed,
-            () => Standing::Pending,
+        let got = owners.clone().filter(|owner| answers(&self.yes, *owner)).count() as u8;
+        let possible =
+            owners.filter(|owner| answers(&self.yes, *owner) || answers(&self.silent, *owner));
+        let standing = if got >= need {
+            Standing::Reached
+        } else if possible.count() < need.into() {
+            Standing::Failed
+        } else {
+            Standing::Pending
         };
         Score { standing, got, need }
     }

@@ -42,9 +42,10 @@ impl Replication {
 
     /// Checks that R and W are between 1 and N.
     pub fn check(self) -> Result<(), LayoutError> {
-        match [self.r, self.w].iter().all(|size| (1..=self.n).contains(size)) {
-            true => Ok(()),
-            false => Err(LayoutError::BadQuorum(self)),
+        if [self.r, self.w].iter().all(|size| (1..=self.n).contains(size)) {
+            Ok(())
+        } else {
+            Err(LayoutError::BadQuorum(self))
         }
     }
 }

@@ -41,9 +41,10 @@ impl Settings {
             // before that replica has answered.
             DurabilityMode::OneDurable => self.w == self.n,
         };
-        let (one, many) = match is_durable {
-            true => ("lost disk", "lost disks"),
-            false => ("crash or lost disk", "crashes or lost disks"),
+        let (one, many) = if is_durable {
+            ("lost disk", "lost disks")
+        } else {
+            ("crash or lost disk", "crashes or lost disks")
         };
         match self.w {
             1 => format!("One {one} can lose an acknowledged write."),
@@ -73,9 +74,10 @@ impl Settings {
             DurabilityMode::Durable => "",
             DurabilityMode::Buffered | DurabilityMode::OneDurable => ", until a node crashes",
         };
-        let order = match self.read_repair == ReadRepair::Blocking || self.r == self.n {
-            true => "",
-            false => ", and can return an older value than the read before it",
+        let order = if self.read_repair == ReadRepair::Blocking || self.r == self.n {
+            ""
+        } else {
+            ", and can return an older value than the read before it"
         };
         format!("{acknowledged}{unless}{order}{until}.")
     }

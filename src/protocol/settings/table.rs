@@ -30,10 +30,10 @@ pub const SETTINGS: &[Setting] = &[
         key: "n",
         about: "Replicas of a key.",
         names: &[],
-        get: |it| Some(u32::from(it.n).into()),
-        set: |it, to| {
+        get: |settings| Some(u32::from(settings.n).into()),
+        set: |settings, to| {
             let why = "a key cannot have more replicas than there are nodes";
-            it.n = match to.nodes {
+            settings.n = match to.nodes {
                 Some(nodes) => to.replicas(nodes, "nodes", why)?,
                 None => to.number(1, u8::MAX.into())? as u8,
             };
@@ -44,10 +44,10 @@ pub const SETTINGS: &[Setting] = &[
         key: "r",
         about: "Replicas that a get waits for.",
         names: &[],
-        get: |it| Some(u32::from(it.r).into()),
-        set: |it, to| {
+        get: |settings| Some(u32::from(settings.r).into()),
+        set: |settings, to| {
             let why = "a read cannot wait for more replicas than there are";
-            it.r = to.quorum_size(it.n, why)?;
+            settings.r = to.quorum_size(settings.n, why)?;
             Ok(())
         },
     },
@@ -55,10 +55,10 @@ pub const SETTINGS: &[Setting] = &[
         key: "w",
         about: "Replicas that a put waits for.",
         names: &[],
-        get: |it| Some(u32::from(it.w).into()),
-        set: |it, to| {
+        get: |settings| Some(u32::from(settings.w).into()),
+        set: |settings, to| {
             let why = "a write cannot wait for more replicas than there are";
-            it.w = to.quorum_size(it.n, why)?;
+            settings.w = to.quorum_size(settings.n, why)?;
             Ok(())
         },
     },
@@ -66,18 +66,18 @@ pub const SETTINGS: &[Setting] = &[
         key: "quorum",
         about: "Whose answers count towards R and W, unless a request says otherwise.",
         names: Quorum::NAMES,
-        get: |it| Some(it.quorum.name().into()),
-        set: |it, to| to.name().map(|quorum| it.quorum = quorum),
+        get: |settings| Some(settings.quorum.name().into()),
+        set: |settings, to| to.name().map(|quorum| settings.quorum = quorum),
     },
     Setting {
         key: "versioning",
         about: "How the versions of a key are ordered.",
         names: VERSIONINGS,
-        get: |it| Some(it.versioning.name().into()),
-        set: |it, to| {
+        get: |settings| Some(settings.versioning.name().into()),
+        set: |settings, to| {
             let name = to.one_of(VERSIONINGS)?;
-            if name != it.versioning.name() {
-                it.versioning = match name {
+            if name != settings.versioning.name() {
+                settings.versioning = match name {
                     "vector-clock" => Versioning::VectorClock { limit: None },
                     "last-writer-wins" => Versioning::LastWriterWins,
                     _ => Versioning::Dotted,
@@ -90,8 +90,8 @@ pub const SETTINGS: &[Setting] = &[
         key: "clock-limit",
         about: "Pairs that a vector clock keeps; without it, all.",
         names: &[],
-        get: |it| it.versioning.clock_limit().map(|limit| u32::from(limit).into()),
-        set: |it, to| match &mut it.versioning {
+        get: |settings| settings.versioning.clock_limit().map(|limit| u32::from(limit).into()),
+        set: |settings, to| match &mut settings.versioning {
             Versioning::VectorClock { limit } => {
                 *limit = Some(to.number(1, u8::MAX.into())? as u8);
                 Ok(())
@@ -109,8 +109,8 @@ pub const SETTINGS: &[Setting] = &[
         key: "read-repair",
         about: "What a get does about stale replicas.",
         names: ReadRepair::NAMES,
-        get: |it| Some(it.read_repair.name().into()),
-        set: |it, to| to.name().map(|repair| it.read_repair = repair),
+        get: |settings| Some(settings.read_repair.name().into()),
+        set: |settings, to| to.name().map(|repair| settings.read_repair = repair),
     },
     Setting {
         key: "handoff",
@@ -119,8 +119,8 @@ pub const SETTINGS: &[Setting] = &[
             ("on", "Fallbacks give their hints back."),
             ("off", "Fallbacks keep their hints."),
         ],
-        get: |it| Some(switch(it.handoff)),
-        set: |it, to| to.is_on().map(|is_on| it.handoff = is_on),
+        get: |settings| Some(switch(settings.handoff)),
+        set: |settings, to| to.is_on().map(|is_on| settings.handoff = is_on),
     },
     Setting {
         key: "anti-entropy",
@@ -129,15 +129,15 @@ pub const SETTINGS: &[Setting] = &[
             ("on", "Replicas compare Merkle trees."),
             ("off", "Replicas do not compare Merkle trees."),
         ],
-        get: |it| Some(switch(it.anti_entropy)),
-        set: |it, to| to.is_on().map(|is_on| it.anti_entropy = is_on),
+        get: |settings| Some(switch(settings.anti_entropy)),
+        set: |settings, to| to.is_on().map(|is_on| settings.anti_entropy = is_on),
     },
     Setting {
         key: "durability",
         about: "Which writes are on disk before they are answered.",
         names: DurabilityMode::NAMES,
-        get: |it| Some(it.durability.name().into()),
-        set: |it, to| to.name().map(|durability| it.durability = durability),
+        get: |settings| Some(settings.durability.name().into()),
+        set: |settings, to| to.name().map(|durability| settings.durability = durability),
     },
     Setting {
         key: "reap",
@@ -146,16 +146,17 @@ pub const SETTINGS: &[Setting] = &[
             ("on", "Tombstones that every replica holds are removed."),
             ("off", "Tombstones stay."),
         ],
-        get: |it| Some(switch(it.reap)),
-        set: |it, to| {
-            it.reap = to.is_on()?;
+        get: |settings| Some(switch(settings.reap)),
+        set: |settings, to| {
+            settings.reap = to.is_on()?;
             // After a tombstone is removed, a delayed copy of it must not override a new put.
             // Dotted versions give the put a new epoch, and last-writer-wins gives it a later
             // timestamp. But a vector clock would restart at 1, so the tombstone would win (museum
             // bug B1).
-            if it.reap && !matches!(it.versioning, Versioning::Dotted | Versioning::LastWriterWins)
+            if settings.reap
+                && !matches!(settings.versioning, Versioning::Dotted | Versioning::LastWriterWins)
             {
-                let name = it.versioning.name();
+                let name = settings.versioning.name();
                 return Err(Problem::new(
                     format!(
                         "reap is `on`, but versioning is `{name}`; vector clocks are not reaped"
@@ -170,12 +171,12 @@ pub const SETTINGS: &[Setting] = &[
         key: "strategy",
         about: "The paper's partitioning strategy (§6.2): 1, 2 or 3.",
         names: &[],
-        get: |it| Some(u32::from(it.strategy.number()).into()),
-        set: |it, to| {
+        get: |settings| Some(u32::from(settings.strategy.number()).into()),
+        set: |settings, to| {
             let number = to.number(1, 3)?;
             let (tokens, partitions) = (DEFAULT_TOKENS, DEFAULT_PARTITIONS);
-            if number != i64::from(it.strategy.number()) {
-                it.strategy = match number {
+            if number != i64::from(settings.strategy.number()) {
+                settings.strategy = match number {
                     1 => Strategy::RandomTokens { tokens },
                     2 => Strategy::RandomTokensEqualPartitions { tokens, partitions },
                     _ => Strategy::EqualPartitions { partitions },
@@ -188,8 +189,8 @@ pub const SETTINGS: &[Setting] = &[
         key: "partitions",
         about: "Equal partitions of the ring, under strategies 2 and 3.",
         names: &[],
-        get: |it| it.strategy.sizes().1.map(Given::from),
-        set: |it, to| match &mut it.strategy {
+        get: |settings| settings.strategy.sizes().1.map(Given::from),
+        set: |settings, to| match &mut settings.strategy {
             Strategy::RandomTokens { .. } => Err(has_no(1, "partitions")),
             Strategy::RandomTokensEqualPartitions { partitions, .. }
             | Strategy::EqualPartitions { partitions }
@@ -203,8 +204,8 @@ pub const SETTINGS: &[Setting] = &[
         key: "tokens",
         about: "Tokens of a node of weight 1, under strategies 1 and 2.",
         names: &[],
-        get: |it| it.strategy.sizes().0.map(Given::from),
-        set: |it, to| match &mut it.strategy {
+        get: |settings| settings.strategy.sizes().0.map(Given::from),
+        set: |settings, to| match &mut settings.strategy {
             Strategy::EqualPartitions { .. } | Strategy::EvenZones { .. } => {
                 Err(has_no(3, "tokens"))
             }
@@ -221,12 +222,14 @@ pub const SETTINGS: &[Setting] = &[
         names: PLACEMENTS,
         // Omit the default value when printing, so that releases without this setting can still
         // read the file.
-        get: |it| matches!(it.strategy, Strategy::EvenZones { .. }).then(|| "even".into()),
-        set: |it, to| {
-            let (None, Some(partitions)) = it.strategy.sizes() else {
-                return Err(has_no(it.strategy.number(), "placement"));
+        get: |settings| {
+            matches!(settings.strategy, Strategy::EvenZones { .. }).then(|| "even".into())
+        },
+        set: |settings, to| {
+            let (None, Some(partitions)) = settings.strategy.sizes() else {
+                return Err(has_no(settings.strategy.number(), "placement"));
             };
-            it.strategy = match to.one_of(PLACEMENTS)? {
+            settings.strategy = match to.one_of(PLACEMENTS)? {
                 "even" => Strategy::EvenZones { partitions },
                 _ => Strategy::EqualPartitions { partitions },
             };

@@ -68,7 +68,7 @@ fn compare(tally: &Tally, twin: &Twin, depth: u32, seen: &mut [u32; 3]) {
     assert_eq!(tally.accepted().collect::<Vec<_>>(), accepted);
     assert_eq!(usize::from(tally.got()), accepted.len());
     for node in (0..NODES).map(NodeId) {
-        assert_eq!(tally.accepted().any(|it| it == node), accepted.contains(&node));
+        assert_eq!(tally.accepted().any(|other| other == node), accepted.contains(&node));
     }
     seen[tally.standing() as usize] += 1;
     if depth == 0 {

@@ -249,9 +249,15 @@ impl Object {
     /// Tombstones are skipped. If `values` is too short, the remaining siblings get empty values.
     pub fn replace_values(&mut self, values: Vec<Value>) -> Vec<Value> {
         let siblings: Vec<&mut Written> = match self {
-            Object::Dotted(object) => object.siblings.iter_mut().map(|(_, it)| it).collect(),
-            Object::Clocked(Clocked(siblings)) => siblings.iter_mut().map(|(_, it)| it).collect(),
-            Object::Register(Register(latest)) => latest.iter_mut().map(|(_, it)| it).collect(),
+            Object::Dotted(object) => {
+                object.siblings.iter_mut().map(|(_, written)| written).collect()
+            }
+            Object::Clocked(Clocked(siblings)) => {
+                siblings.iter_mut().map(|(_, written)| written).collect()
+            }
+            Object::Register(Register(latest)) => {
+                latest.iter_mut().map(|(_, written)| written).collect()
+            }
         };
         let mut values = values.into_iter();
         let swap = |old| core::mem::replace(old, values.next().unwrap_or(Value(Vec::new())));

@@ -66,10 +66,8 @@ impl VectorClock {
     fn truncate(&mut self, limit: usize, newest: NodeId, policy: Policy) {
         while self.0.len() > limit {
             let ages = self.0.iter().map(|(&node, &(_, at))| (node == newest, at, node));
-            let first = match policy.has(Wrong::TruncatesNewestFirst) {
-                true => ages.max(),
-                false => ages.min(),
-            };
+            let first =
+                if policy.has(Wrong::TruncatesNewestFirst) { ages.max() } else { ages.min() };
             let Some((_, _, node)) = first else { return };
             self.0.remove(&node);
         }

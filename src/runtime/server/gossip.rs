@@ -81,9 +81,10 @@ impl<T: Copy + Ord + Add<Duration, Output = T>> GossipClock<T> {
             return None;
         }
         if self.pace == Pace::Adaptive {
-            self.interval = match is_changing || self.is_stirred {
-                true => (self.interval / 2).max(self.fastest()),
-                false => (self.interval * 2).min(self.slow),
+            self.interval = if is_changing || self.is_stirred {
+                (self.interval / 2).max(self.fastest())
+            } else {
+                (self.interval * 2).min(self.slow)
             };
         }
         self.is_stirred = false;

@@ -400,9 +400,10 @@ impl Driver for UdpServer {
     }
 
     fn check(&mut self) -> Result<(), NodeError> {
-        match self.server.must_stop() {
-            true => Err(start::with_old_data("the data of this node").into()),
-            false => Ok(()),
+        if self.server.must_stop() {
+            Err(start::with_old_data("the data of this node").into())
+        } else {
+            Ok(())
         }
     }
 

@@ -105,12 +105,13 @@ impl Room {
         self.has_room_for_deletes = free_mib >= self.kept_mib;
         if is_full != std::mem::replace(&mut self.is_full, is_full) {
             let (reserve, folder) = (self.reserved_mib, folder.display());
-            match is_full {
-                true => tracing::warn!(
+            if is_full {
+                tracing::warn!(
                     "only {free_mib} MiB are free in {folder}, and reserve-mib is {reserve}: the node \
-                     refuses puts until there is more room; free some space, or delete keys"
-                ),
-                false => tracing::info!("there is room in {folder} again: the node accepts puts"),
+                 refuses puts until there is more room; free some space, or delete keys"
+                )
+            } else {
+                tracing::info!("there is room in {folder} again: the node accepts puts")
             }
         }
     }

@@ -120,10 +120,7 @@ impl WatermarkFile {
         self.file.write_all_at(&bytes, 0)?;
         // Sync the file when the log's generation changes. Otherwise a power cut could leave the
         // old generation in the file, and the store would look like a restored backup.
-        match self.life.replace(life) == Some(life) {
-            true => Ok(()),
-            false => self.sync(),
-        }
+        if self.life.replace(life) == Some(life) { Ok(()) } else { self.sync() }
     }
 
     fn sync(&self) -> io::Result<()> {

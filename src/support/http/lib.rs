@@ -201,9 +201,10 @@ fn read(stream: &mut TcpStream, most: usize) -> io::Result<Result<Request, Respo
     request.body.truncate(length as usize);
     let rest = length - request.body.len() as u64;
     stream.take(rest).read_to_end(&mut request.body)?;
-    match request.body.len() as u64 == length {
-        true => Ok(Ok(request)),
-        false => Err(io::ErrorKind::UnexpectedEof.into()),
+    if request.body.len() as u64 == length {
+        Ok(Ok(request))
+    } else {
+        Err(io::ErrorKind::UnexpectedEof.into())
     }
 }
 

@@ -197,10 +197,11 @@ pub(super) fn words(heading: &str) -> Vec<String> {
         last = char;
     }
     let spaced = NAMES.iter().chain(&["time"]).fold(spaced, |text, name| {
-        match text.contains(&format!("{name}s")) && !text.contains(&format!("{name}sec")) {
+        if text.contains(&format!("{name}s")) && !text.contains(&format!("{name}sec")) {
             // Do not split a plural such as `delays`: the `s` would be read as the unit seconds.
-            true => text,
-            false => text.replace(name, &format!(" {name} ")),
+text
+} else {
+text.replace(name, &format!(" {name} "))
         }
     });
     spaced

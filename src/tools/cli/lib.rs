@@ -243,9 +243,10 @@ fn user_folder(choose: fn(&Xdg) -> Option<PathBuf>) -> Option<PathBuf> {
 /// Prints an error that came from a cluster or node, and returns exit code 1. Do not use this for
 /// bad usage or input: return `Err` instead, which gives exit code 64.
 fn fail(error: &anyhow::Error, json: bool) -> anyhow::Result<ExitCode> {
-    match json {
-        true => say_error(error)?,
-        false => tell(format_args!("error: {error:#}")),
+    if json {
+        say_error(error)?
+    } else {
+        tell(format_args!("error: {error:#}"))
     }
     Ok(ExitCode::FAILURE)
 }

@@ -212,11 +212,12 @@ impl<'a> Connection<'a> {
     }
 
     fn check_database(&self) -> Outcome<()> {
-        match self.wants_other_database {
-            true => Err(format!(
+        if self.wants_other_database {
+            Err(format!(
                 "ERR {ONE_DATABASE}, but this connection has asked for another; use SELECT 0"
-            )),
-            false => Ok(()),
+            ))
+        } else {
+            Ok(())
         }
     }
 

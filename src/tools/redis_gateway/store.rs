@@ -304,11 +304,10 @@ impl Store<'_> {
                     Err(error) => write.fail(failure(&error), outcomes),
                 }
             }
-            match !failed.is_empty() && again() {
-                true => writes.extend(failed.into_iter().map(|(write, _)| write)),
-                false => {
-                    failed.iter().for_each(|(write, error)| write.fail(failure(error), outcomes))
-                }
+            if !failed.is_empty() && again() {
+                writes.extend(failed.into_iter().map(|(write, _)| write))
+            } else {
+                failed.iter().for_each(|(write, error)| write.fail(failure(error), outcomes))
             }
         }
     }

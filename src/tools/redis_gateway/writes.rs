@@ -72,9 +72,10 @@ impl Writes {
         for &key in &keys {
             let others = open.entry(key.clone()).or_default();
             for other in others.iter_mut() {
-                match other.batch.began + SLOW <= began {
-                    true => earlier.push(other.batch.clone()),
-                    false => other.is_overtaken = true,
+                if other.batch.began + SLOW <= began {
+                    earlier.push(other.batch.clone())
+                } else {
+                    other.is_overtaken = true
                 }
             }
             others.push(Open { batch: batch.clone(), is_overtaken: false });

@@ -36,9 +36,10 @@ pub(crate) fn text(query: &Query) -> Result<String, Refusal> {
 /// Renders the editor page. In place of the verdicts it has a placeholder, for which the page's
 /// script requests the content separately.
 pub(crate) fn page(query: &Query) -> Result<Markup, Refusal> {
-    let query = &match query.has("scenario") || query.has("text") {
-        true => query.ask("check"),
-        false => query.ask("check").with("text", homework::FIRST_TEXT),
+    let query = &if query.has("scenario") || query.has("text") {
+        query.ask("check")
+    } else {
+        query.ask("check").with("text", homework::FIRST_TEXT)
     };
     let text = text(query)?;
     let result = match Scenario::parse(&text, "the text") {

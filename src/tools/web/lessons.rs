@@ -167,9 +167,10 @@ pub(crate) fn judge(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusa
         Goal::Returns(wanted) => deleted(query, *wanted, work)?,
         Goal::Resurfaces(wanted) => shopped(query, *wanted, work)?,
     };
-    let next = match place < lesson.task.len() {
-        true => Some((query.ask("lesson").with("task", place + 1), "Next task")),
-        false => all().nth(number).map(|next| (link(number + 1), next.title.as_str())),
+    let next = if place < lesson.task.len() {
+        Some((query.ask("lesson").with("task", place + 1), "Next task"))
+    } else {
+        all().nth(number).map(|next| (link(number + 1), next.title.as_str()))
     };
     Ok(html! {
         div.task.done[is_done] data-done=(is_done) {
@@ -199,9 +200,10 @@ fn promised(
 ) -> Result<Judged, Refusal> {
     let mut find = |promise| Answer::find(cluster, promise, most, work.limits, work.report);
     let answers: Vec<Answer> = promises.iter().map(|it| find(*it)).collect::<Result<_, _>>()?;
-    let is_reached = match wanted {
-        true => answers.iter().all(|answer| answer.holds() == Some(true)),
-        false => answers.iter().any(|answer| answer.holds() == Some(false)),
+    let is_reached = if wanted {
+        answers.iter().all(|answer| answer.holds() == Some(true))
+    } else {
+        answers.iter().any(|answer| answer.holds() == Some(false))
     };
     let cost = cost(cluster.r, cluster.w, cluster.read_repair);
     let findings = html! {

@@ -155,9 +155,10 @@ impl Query {
                 query = query.with(setting.key, value);
             }
         }
-        match cluster.nodes == enough_nodes(cluster) {
-            true => query,
-            false => query.with("nodes", cluster.nodes),
+        if cluster.nodes == enough_nodes(cluster) {
+            query
+        } else {
+            query.with("nodes", cluster.nodes)
         }
     }
 }

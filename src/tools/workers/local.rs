@@ -33,9 +33,12 @@ impl Children {
             child.env(ADDRESSES, hosts.0.join(" ")).stdin(OwnedFd::from(listener));
             children.0.push(child.stdout(Stdio::null()).spawn().context("cannot start a worker")?);
         }
-        let mut may_wait = |whom: &str| match children.0.iter_mut().any(has_ended) {
-            true => bail!("a worker has ended before {whom} was connected"),
-            false => Ok(()),
+        let mut may_wait = |whom: &str| {
+            if children.0.iter_mut().any(has_ended) {
+                bail!("a worker has ended before {whom} was connected")
+            } else {
+                Ok(())
+            }
         };
         Ok((hosts.connect(0, WorkersKey::default(), &listeners[0], &mut may_wait)?, children))
     }
@@ -45,9 +48,12 @@ impl Children {
         let addresses = env::var(ADDRESSES).ok().context("--worker needs --workers with a file")?;
         let listener = TcpListener::from(io::stdin().as_fd().try_clone_to_owned()?);
         let parent = std::os::unix::process::parent_id();
-        let mut may_wait = |_: &str| match std::os::unix::process::parent_id() == parent {
-            true => Ok(()),
-            false => bail!("worker 0 has ended"),
+        let mut may_wait = |_: &str| {
+            if std::os::unix::process::parent_id() == parent {
+                Ok(())
+            } else {
+                bail!("worker 0 has ended")
+            }
         };
         Hosts(addresses.split(' ').map(String::from).collect()).connect(
             index,

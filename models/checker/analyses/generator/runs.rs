@@ -144,9 +144,10 @@ fn wander(walk: &mut Walk<Packed>, rng: &mut Rng, dead: Option<u8>) {
         let (faults, mut others): (Vec<_>, Vec<_>) =
             space.actions(state).into_iter().partition(|it| space.is_fault(it));
         others.retain(|action| action.kind != Kind::Recover || Some(action.node) != dead);
-        match !faults.is_empty() && rng.below(faults_in) == 0 {
-            true => fault(faults, actions.last().map(|it| it.node), rng),
-            false => weighted(&others, |&action| speed(space, action, run, phase), rng.draw()),
+        if !faults.is_empty() && rng.below(faults_in) == 0 {
+            fault(faults, actions.last().map(|it| it.node), rng)
+        } else {
+            weighted(&others, |&action| speed(space, action, run, phase), rng.draw())
         }
     });
 }

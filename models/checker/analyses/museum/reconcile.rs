@@ -270,9 +270,8 @@ fn believe(known: Rumour, heard: Rumour) -> Rumour {
 fn declared() -> Found {
     let node = NodeId(0);
     let leave = founding().current().leave(NodeId(1)).expect("one stays");
-    let turn = |of: &Membership| match of.down().contains(&node) {
-        true => of.declare_up(node),
-        false => of.declare_down(node),
+    let turn = |of: &Membership| {
+        if of.down().contains(&node) { of.declare_up(node) } else { of.declare_down(node) }
     };
     let declared: Vec<_> =
         std::iter::successors(Some(founding().propose(leave)), |of| Some(turn(of)))

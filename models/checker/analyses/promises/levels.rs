@@ -187,9 +187,10 @@ impl LevelAnswer {
                 );
             }
         };
-        match self.holds() {
-            true => format!("{text}."),
-            false => format!("{text}, for {}.", share_of_keys(self.broken_for)),
+        if self.holds() {
+            format!("{text}.")
+        } else {
+            format!("{text}, for {}.", share_of_keys(self.broken_for))
         }
     }
 

@@ -56,10 +56,7 @@ impl Promise {
     /// breaks the guarantee.
     pub(crate) fn aim(self, cluster: &Cluster) -> Aim {
         let has_fallbacks = self.is_about_reads() && cluster.quorum == Quorum::Sloppy;
-        match has_fallbacks || self == Promise::Linearizable {
-            true => Aim::Example,
-            false => Aim::Every,
-        }
+        if has_fallbacks || self == Promise::Linearizable { Aim::Example } else { Aim::Every }
     }
 }
 

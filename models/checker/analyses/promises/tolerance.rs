@@ -16,9 +16,12 @@ pub fn down(
 ) -> Result<String, CheckError> {
     // Search only small clusters. For larger ones a search takes too long, so use a formula.
     let is_small = cluster.nodes <= LARGEST_SEARCHED + 1;
-    let mut spare = |requests| match is_small {
-        true => may_be_down(cluster, requests, limits, report),
-        false => Ok(Some(may_be_down_by_rule(cluster, requests))),
+    let mut spare = |requests| {
+        if is_small {
+            may_be_down(cluster, requests, limits, report)
+        } else {
+            Ok(Some(may_be_down_by_rule(cluster, requests)))
+        }
     };
     let (puts, gets) = (spare(Property::AvailableWrites)?, spare(Property::AvailableReads)?);
     let (Some(puts), Some(gets)) = (puts, gets) else {
@@ -30,9 +33,10 @@ pub fn down(
         1 => "any one node is down".to_string(),
         count => format!("any {count} nodes are down"),
     };
-    let answered = match puts == gets {
-        true => format!("writes and reads are answered while {}", count(puts)),
-        false => format!("writes are answered while {}, reads while {}", count(puts), count(gets)),
+    let answered = if puts == gets {
+        format!("writes and reads are answered while {}", count(puts))
+    } else {
+        format!("writes are answered while {}, reads while {}", count(puts), count(gets))
     };
     Ok(match nodes {
         1 => format!("In a cluster of one node, {answered}."),

@@ -147,9 +147,10 @@ impl Answer {
         limits: Limits,
         report: &mut dyn FnMut(&Progress) -> bool,
     ) -> Result<Answer, ModelError> {
-        let found = match is_searchable(cluster) {
-            true => explored(&smallest(*cluster), promise, most, limits, report)?,
-            false => Explored { broken_by: None, is_example: false, states: 0 },
+        let found = if is_searchable(cluster) {
+            explored(&smallest(*cluster), promise, most, limits, report)?
+        } else {
+            Explored { broken_by: None, is_example: false, states: 0 }
         };
         Ok(Answer::of(cluster, promise, most, found, Source::Search))
     }
@@ -414,20 +415,17 @@ fn lower(sentence: &str) -> String {
 pub fn notes(cluster: &Cluster) -> Vec<String> {
     let mut notes = Vec::new();
     if cluster.quorum == Quorum::Sloppy {
-        notes.push(match cluster.nodes > cluster.n {
-            true => format!(
-                "Sloppy quorums: if an owner of a key does not answer, a fallback takes the write and \
-                 hands it over later. So requests are answered while owners are down. But a read may then \
-                 ask other nodes than those that hold the write. Every node beyond the {} owners of a key \
-                 is a fallback.",
-                cluster.n
-            ),
-            false => format!(
-                "Sloppy quorums make no difference here: all {} nodes own every key, so there is no \
-                 fallback. With more nodes the answers change.",
-                cluster.n
-            ),
-        });
+        notes.push(if cluster.nodes > cluster.n { format!(
+            "Sloppy quorums: if an owner of a key does not answer, a fallback takes the write and \
+             hands it over later. So requests are answered while owners are down. But a read may then \
+             ask other nodes than those that hold the write. Every node beyond the {} owners of a key \
+             is a fallback.",
+            cluster.n
+        ) } else { format!(
+            "Sloppy quorums make no difference here: all {} nodes own every key, so there is no \
+             fallback. With more nodes the answers change.",
+            cluster.n
+        ) });
     }
     if cluster.durability != Durability::Durable {
         notes.push(
@@ -443,9 +441,10 @@ pub fn notes(cluster: &Cluster) -> Vec<String> {
 /// (`enough_nodes`), because adding nodes beyond that size does not change the answers.
 pub fn title(cluster: &Cluster) -> String {
     let is_least = cluster.nodes == enough_nodes(cluster) && cluster.nodes > cluster.n;
-    let nodes = match is_least || cluster.nodes == u8::MAX {
-        true => format!("{}+ nodes", cluster.nodes),
-        false => counted(cluster.nodes.into(), "node"),
+    let nodes = if is_least || cluster.nodes == u8::MAX {
+        format!("{}+ nodes", cluster.nodes)
+    } else {
+        counted(cluster.nodes.into(), "node")
     };
     // Mention in the title that anti-entropy is off, because that setting changes the answers.
     let absent = if cluster.anti_entropy { "" } else { ", anti-entropy off" };

@@ -138,12 +138,15 @@ impl ClusterModel {
     /// `down` have crashed, without the scenario's clients.
     fn with_down(&self, state: &State, down: Down) -> State {
         let is_down = |node: NodeId| down >> node.0 & 1 == 1;
-        let host = |(node, host): (u64, &Hashed<Host>)| match is_down(NodeId(node)) {
-            true => match self.handled(host, &Event::LoseDisk) {
-                Some(lost) => lost.host.clone(),
-                None => unreachable!("every host can lose its disk"),
-            },
-            false => host.clone(),
+        let host = |(node, host): (u64, &Hashed<Host>)| {
+            if is_down(NodeId(node)) {
+                match self.handled(host, &Event::LoseDisk) {
+                    Some(lost) => lost.host.clone(),
+                    None => unreachable!("every host can lose its disk"),
+                }
+            } else {
+                host.clone()
+            }
         };
         let epoch = |(node, &epoch)| if is_down(NodeId(node)) { 0 } else { epoch };
         // Clear the history, but keep the number of puts. The model uses that number as the time on
@@ -189,9 +192,12 @@ impl ClusterModel {
     fn arriving(&self, state: &State, down: Down) -> impl Iterator<Item = Hashed<Envelope>> {
         let is_down = move |node: NodeId| down >> node.0 & 1 == 1;
         let arriving = state.network.iter().filter(move |hashed| !is_down(hashed.to));
-        arriving.map(move |hashed| match is_down(hashed.from) && !hashed.orphan {
-            true => self.memo.orphaned(hashed),
-            false => hashed.clone(),
+        arriving.map(move |hashed| {
+            if is_down(hashed.from) && !hashed.orphan {
+                self.memo.orphaned(hashed)
+            } else {
+                hashed.clone()
+            }
         })
     }
 

@@ -145,9 +145,10 @@ impl Version {
     /// Returns the model's plan and stage for a `membership` that has this instance's version.
     fn position(&mut self, membership: &Membership) -> [Element; 2] {
         let Some(change) = membership.change() else { return [WITHDRAWAL, IDLE] };
-        let plan = match membership.is_withdrawal() {
-            true => WITHDRAWAL,
-            false => self.plans.of(LayoutHash::of_layout(&change.layout)),
+        let plan = if membership.is_withdrawal() {
+            WITHDRAWAL
+        } else {
+            self.plans.of(LayoutHash::of_layout(&change.layout))
         };
         [plan, PROPOSED + change.stage as Element]
     }

@@ -390,7 +390,7 @@ impl Order {
                 || self
                     .effect(*other)
                     .and_then(Effect::adds)
-                    .is_some_and(|it| returned.contains(it))
+                    .is_some_and(|element| returned.contains(element))
         };
         next.sort_by_key(helps);
         next

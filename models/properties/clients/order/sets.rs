@@ -23,7 +23,7 @@ impl Order {
         for flip in reads.into_iter().filter_map(|read| self.first_flip(read)) {
             // If several unanswered writes have the effect `flip`, try only one of them.
             let maybes = self.maybes.get(&flip.adds().cloned()).into_iter().flatten();
-            next.extend(maybes.filter(is_open).find(|it| self.effect(**it) == Some(&flip)));
+            next.extend(maybes.filter(is_open).find(|maybe| self.effect(**maybe) == Some(&flip)));
             next.extend(flip.element().map(acknowledged).unwrap_or_default());
         }
         if let Some(element) = self.element(id) {

@@ -40,8 +40,9 @@ impl Transition {
             Some(1) if base.rings.view.phase == Phase::Reading => Course::Ended,
             _ => Course::Missed,
         };
-        let place =
-            |it: &Membership| (it.version(), it.change().map_or(Stage::Proposed, |it| it.stage));
+        let place = |known: &Membership| {
+            (known.version(), known.change().map_or(Stage::Proposed, |change| change.stage))
+        };
         let leaps = place(next) > place(known) && place(next) > place(&known.advance());
         Transition { course, skips: is_rival || is_overruled || leaps }
     }

@@ -73,7 +73,7 @@ pub(crate) fn check(base: &Base, command: &Command) -> Result<Option<Membership>
 fn waits_for_the_dead(base: &Base) -> bool {
     let neighbours = &base.rings.neighbours;
     let missing = Vec::from_iter(neighbours.iter().filter(|peer| base.must_fetch_from(**peer)));
-    2 * missing.len() <= neighbours.len() && missing.iter().all(|it| base.suspects.contains(it))
+    2 * missing.len() <= neighbours.len() && missing.iter().all(|node| base.suspects.contains(node))
 }
 
 /// Applies the plan's `steps` to the current layout, and returns a membership that proposes the
@@ -116,9 +116,10 @@ fn declare_down(
         return Err(CommandError::Newcomer(node));
     }
     let without = membership.declare_down(node);
-    match suffice(base.config.settings(), &without, &base.rings.current) {
-        true => Ok(without),
-        false => Err(CommandError::TooManyDown(node)),
+    if suffice(base.config.settings(), &without, &base.rings.current) {
+        Ok(without)
+    } else {
+        Err(CommandError::TooManyDown(node))
     }
 }
 

@@ -33,13 +33,17 @@ impl Change {
         // Count only the members of the layout that gets use. In the last stage of a change, this
         // excludes the leaving members: any number of them may have missed the end of the change.
         let members = base.rings.read().nodes();
-        let confirmed = members.iter().filter(|it| self.vouchers.get(it) == Some(&true)).count();
-        let is_skipped =
-            |it: &NodeId| *it == base.id || (confirmed > 0 && base.rings.down.contains(it));
+        let confirmed =
+            members.iter().filter(|member| self.vouchers.get(member) == Some(&true)).count();
+        let is_skipped = |member: &NodeId| {
+            *member == base.id || (confirmed > 0 && base.rings.down.contains(member))
+        };
         let is_enough = base.may_take_copies()
             || 2 * confirmed >= members.len()
-            || members.iter().all(|it| is_skipped(it) || self.vouchers.contains_key(it));
-        if is_enough && self.vouchers.values().any(|it| *it) {
+            || members
+                .iter()
+                .all(|member| is_skipped(member) || self.vouchers.contains_key(member));
+        if is_enough && self.vouchers.values().any(|is_confirmed| *is_confirmed) {
             base.undergo(Recovery::Confirmed);
         }
         if base.may_take_copies() {

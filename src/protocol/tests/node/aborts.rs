@@ -201,7 +201,8 @@ fn a_withdrawal_that_is_read_from_does_not_fit() {
     town.take(0, Input::Operator(ABORT));
     let proposed = town.membership(0);
     let moving = proposed.advance();
-    let [mut bytes, others] = [&proposed, &moving].map(|it| postcard::to_allocvec(it).unwrap());
+    let [mut bytes, others] =
+        [&proposed, &moving].map(|membership| postcard::to_allocvec(membership).unwrap());
     let stage = bytes.iter().zip(&others).position(|(one, other)| one != other).unwrap();
     bytes[stage] = others[stage] + 1;
     let reading: Membership = postcard::from_bytes(&bytes).unwrap();
@@ -260,7 +261,7 @@ fn a_member_that_is_declared_down_does_not_start_to_move_data() {
         let mut town = Town::new((3, 2, 2), 3, 4);
         town.order(0, vec![Step::Join(member(3))]);
         town.take(0, Input::Operator(down(2)));
-        for peer in [0, 1, 3].repeat(2).into_iter().filter(|it| *it != asker) {
+        for peer in [0, 1, 3].repeat(2).into_iter().filter(|peer| *peer != asker) {
             town.gossip(asker, peer);
         }
         assert_eq!(town.at(asker), (0, phase));

@@ -160,9 +160,12 @@ impl World {
             }
         }
         let known = self.town.membership(self.town.membership(0).current().members()[0].id.0);
-        let differs = |id: &u64| match declares && !known.has(NodeId(*id)) {
-            true => self.town.node(*id).view() != known.view(),
-            false => self.town.membership(*id) != known,
+        let differs = |id: &u64| {
+            if declares && !known.has(NodeId(*id)) {
+                self.town.node(*id).view() != known.view()
+            } else {
+                self.town.membership(*id) != known
+            }
         };
         match (0..NODES).find(differs) {
             _ if known.change().is_some() => Err(format!("a member still knows {known}")),

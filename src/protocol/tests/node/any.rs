@@ -143,7 +143,7 @@ fn request_message() -> BoxedStrategy<Message> {
     let read = (request_id(), key(), home());
     let copy = (request_id(), option::of(object()));
     prop_oneof![
-        request().prop_map(|it| Message::AnyLayout(AnyLayout::Forward(it))),
+        request().prop_map(|request| Message::AnyLayout(AnyLayout::Forward(request))),
         forwarded.prop_map(|(id, answer)| Message::AnyLayout(AnyLayout::Forwarded { id, answer })),
         keyed.prop_map(|(id, key, object, home, durability)| {
             Message::SameLayout(SameLayout::Replicate { id, key, object, home, durability })

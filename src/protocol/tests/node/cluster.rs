@@ -127,12 +127,11 @@ impl World {
     }
 
     fn deliver(&mut self, at: usize, keep: bool) {
-        let (from, to, message) = match keep {
-            true => self.network[at].clone(),
-            false => {
-                self.born.remove(at);
-                self.network.remove(at)
-            }
+        let (from, to, message) = if keep {
+            self.network[at].clone()
+        } else {
+            self.born.remove(at);
+            self.network.remove(at)
         };
         self.take(to as usize, |host| host.hear(from, message));
     }
@@ -163,12 +162,11 @@ impl World {
             let old: Vec<_> = (0..self.network.len()).filter(|&i| self.born[i] < since).collect();
             if let Some(&first) = old.first() {
                 let dies = (first + old.len()) % 3 == 0;
-                match dies {
-                    true => {
-                        self.born.remove(first);
-                        self.network.remove(first);
-                    }
-                    false => self.deliver(first, false),
+                if dies {
+                    self.born.remove(first);
+                    self.network.remove(first);
+                } else {
+                    self.deliver(first, false)
                 }
                 return;
             }

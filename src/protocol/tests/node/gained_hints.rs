@@ -20,7 +20,7 @@ fn waiting() -> (Town, Membership) {
     let (old, new) = (layout(2, 4), layout(2, 4).reweigh(NodeId(0), 3).unwrap());
     let rings = [&old, &new].map(Ring::new);
     let owns = |key: &Key, id| {
-        rings.each_ref().map(|it| it.preference_list(key).contains_primary(NodeId(id)))
+        rings.each_ref().map(|ring| ring.preference_list(key).contains_primary(NodeId(id)))
     };
     for (prefix, stays) in [("a", false), ("b", true)] {
         let keys = (0..100_000).map(|number| Key::from(&*format!("{prefix}{number}")));

@@ -30,8 +30,9 @@ fn turn_reaping_off(town: &mut Town) {
 /// Returns the membership at the last stage (`Reading`) of a layout change that removes `leavers`.
 fn reading_without(town: &Town, leavers: &[u64]) -> Membership {
     let founding = town.founding();
-    let next =
-        leavers.iter().fold(founding.current().clone(), |it, id| it.leave(NodeId(*id)).unwrap());
+    let next = leavers
+        .iter()
+        .fold(founding.current().clone(), |layout, id| layout.leave(NodeId(*id)).unwrap());
     founding.propose(next).advance().advance()
 }
 

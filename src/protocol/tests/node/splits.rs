@@ -20,7 +20,8 @@ fn history(town: &Town, side: usize) -> Vec<Membership> {
     let first =
         known.current().replace(NodeId(SIDES[1 - side][0]), member(SIDES[side][2])).unwrap();
     for next in [first.clone(), first.reweigh(NodeId(SIDES[side][0]), 2).unwrap()] {
-        let stages = std::iter::successors(Some(known.propose(next)), |it| Some(it.advance()));
+        let stages =
+            std::iter::successors(Some(known.propose(next)), |stage| Some(stage.advance()));
         all.extend(stages.take(4));
         known = all.last().unwrap().clone();
     }
@@ -109,7 +110,7 @@ fn a_side_listens_to_a_rival_that_it_has_removed() {
         town.gossip(from, to);
         assert_eq!(
             [town.membership(from), town.membership(to)],
-            [0, 1].map(|it| sides[it].merge(&sides[1 - it]))
+            [0, 1].map(|side| sides[side].merge(&sides[1 - side]))
         );
         assert_eq!(town.membership(from), town.membership(to));
     }

@@ -238,12 +238,15 @@ fn a_sweep_goes_on_after_the_node_has_asked_about_its_disk() {
         let mut host = restart(&full()).0;
         host.take(Input::Verify { life, latest: ClientId(1) });
         assert_eq!(host.fire(Timer::Settle), ignored(Ignored::Verifying));
-        let effects = match is_answered {
-            true => host.hear(1, Message::AnyLayout(AnyLayout::KnownMark { life, mark: 0 })),
-            false => host.fire(Timer::Verify),
+        let effects = if is_answered {
+            host.hear(1, Message::AnyLayout(AnyLayout::KnownMark { life, mark: 0 }))
+        } else {
+            host.fire(Timer::Verify)
         };
         assert!(
-            effects.iter().any(|it| matches!(it, Effect::SetTimer { timer: Timer::Settle, .. }))
+            effects
+                .iter()
+                .any(|effect| matches!(effect, Effect::SetTimer { timer: Timer::Settle, .. }))
         );
         assert!(finish(&mut host) > 1);
     }

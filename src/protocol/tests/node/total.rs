@@ -197,10 +197,7 @@ proptest! {
         let mut host = Host::new(setup, id, Disk::default());
         let mut running = BTreeSet::new();
         let incarnation = Incarnation(0);
-        let start = match is_amnesiac {
-            true => Start::Amnesia { incarnation, latest: BEFORE },
-            false => Start::Bootstrap { incarnation },
-        };
+        let start = if is_amnesiac { Start::Amnesia { incarnation, latest: BEFORE } } else { Start::Bootstrap { incarnation } };
         run(&mut running, &host.take(Input::Start(start)));
         for input in inputs.into_iter().filter(is_certain) {
             if let Input::Timer(timer) = input {

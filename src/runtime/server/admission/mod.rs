@@ -213,18 +213,20 @@ impl Admission {
         let mean = (window.answers >= MIN_ANSWERS).then(|| window.latencies / window.answers);
         self.has_clients = mean.is_some();
         let is_congested = mean.is_some() && window.slow > window.answers / 2;
-        self.allowance = match is_congested {
-            true => MIN_ALLOWANCE.max(self.allowance / 2),
-            false => MAX_ALLOWANCE.min(self.allowance + MIN_ALLOWANCE),
+        self.allowance = if is_congested {
+            MIN_ALLOWANCE.max(self.allowance / 2)
+        } else {
+            MAX_ALLOWANCE.min(self.allowance + MIN_ALLOWANCE)
         };
         // Background work counts as disturbing clients if their mean latency is more than 25 %
         // above the usual latency. While the usual latency is unknown, any mean latency counts as
         // too high.
         let has_bulk = window.has_bulk || self.is_changing;
         let is_disturbed = has_bulk && mean > self.usual.map(|usual| usual * 5 / 4);
-        let pause = match is_congested || is_disturbed {
-            true => MIN_PAUSE.max(self.pause * 2),
-            false => self.pause.saturating_sub(MIN_PAUSE.max(self.pause / 16)),
+        let pause = if is_congested || is_disturbed {
+            MIN_PAUSE.max(self.pause * 2)
+        } else {
+            self.pause.saturating_sub(MIN_PAUSE.max(self.pause / 16))
         };
         let work_time =
             mean.unwrap_or_default().saturating_sub(window.travel / window.answers.max(1));

@@ -250,9 +250,10 @@ impl Server {
 
     pub fn receive(&mut self, from: SocketAddr, datagram: &[u8]) {
         for frame in self.base.endpoint.receive(from, datagram, self.base.now.at) {
-            match frame.answers_a_put() {
-                true => self.frame(from, frame),
-                false => self.inbox.push_back((from, frame)),
+            if frame.answers_a_put() {
+                self.frame(from, frame)
+            } else {
+                self.inbox.push_back((from, frame))
             }
         }
     }

@@ -103,11 +103,12 @@ impl<F: Files> Log<F> {
             let (rest, is_whole) = read_file(&log.files, number, intact..length as usize)?;
             survey.has_gap |= !is_whole;
             log.gaps.has_unreadable_page |= !is_whole;
-            let durable = match Some(number) == last_file {
-                true => durable_in(&rest, answered, synced),
+            let durable = if Some(number) == last_file {
+durable_in(&rest, answered, synced)
+} else {
                 // This is not the last file, so all its commits were durable: the log syncs a file
                 // before it starts the next file.
-                false => u64::MAX,
+u64::MAX
             };
             let loaded = log.load((intact, &rest), durable, &mut survey);
             log.end = (intact + loaded) as u64;

@@ -69,9 +69,10 @@ pub enum DiskError {
 impl DiskError {
     /// Wraps an I/O error from a file outside the log, and recognises a full disk.
     pub(crate) fn io(folder: &Path, error: Error) -> DiskError {
-        match is_of_full_disk(&error) {
-            true => DiskError::Full(folder.into(), error),
-            false => DiskError::Io(folder.into(), error),
+        if is_of_full_disk(&error) {
+            DiskError::Full(folder.into(), error)
+        } else {
+            DiskError::Io(folder.into(), error)
         }
     }
 }
@@ -92,8 +93,9 @@ fn is_of_full_disk(error: &Error) -> bool {
 /// Wraps an I/O error from the log, and recognises a full disk.
 pub(super) fn failed(folder: &Path, error: Error) -> DiskError {
     let has_no_room = || room::free_mib(folder).is_some_and(|free| free < NEXT_TO_NOTHING_MIB);
-    match is_of_full_disk(&error) || has_no_room() {
-        true => DiskError::Full(folder.into(), error),
-        false => DiskError::Failed(folder.into(), error),
+    if is_of_full_disk(&error) || has_no_room() {
+        DiskError::Full(folder.into(), error)
+    } else {
+        DiskError::Failed(folder.into(), error)
     }
 }

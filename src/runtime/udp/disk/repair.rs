@@ -47,9 +47,10 @@ pub(super) fn repair(
     // would refuse writes, and could not fetch the data that it has lost.
     let has_room =
         room::free_mib(folder).is_none_or(|free| free >= needed_mib.saturating_add(reserve_mib));
-    let repaired = match has_room {
-        true => copy(folder, next.0, &log, versioning),
-        false => patch(folder, log, next, watermark_file, versioning),
+    let repaired = if has_room {
+        copy(folder, next.0, &log, versioning)
+    } else {
+        patch(folder, log, next, watermark_file, versioning)
     };
     repaired.map_err(|error| match failed(folder, error) {
         DiskError::Full(folder, _) => DiskError::NoRoomToRepair(folder, needed_mib),

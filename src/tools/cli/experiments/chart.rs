@@ -79,9 +79,10 @@ impl Chart {
             let (left, right) = area.split_horizontally(SIZE.0 - LEGEND_WIDTH);
             self.draw_legend(&right)?;
             let (least, most) = self.ends(points);
-            match self.log_x {
-                true => self.draw(&left, (least..most).log_scale(), points),
-                false => self.draw(&left, least..most, points),
+            if self.log_x {
+                self.draw(&left, (least..most).log_scale(), points)
+            } else {
+                self.draw(&left, least..most, points)
             }
         })
     }
@@ -99,10 +100,7 @@ impl Chart {
         });
         let ends = ends.filter(|x| !self.log_x || *x > 0.0);
         let (least, most) = ends.fold((f64::INFINITY, 0.0), |(a, b), x| (x.min(a), x.max(b)));
-        match self.log_x {
-            true => (least.min(most / 10.0), most),
-            false => (least.min(0.0), most.max(1e-3)),
-        }
+        if self.log_x { (least.min(most / 10.0), most) } else { (least.min(0.0), most.max(1e-3)) }
     }
 
     fn draw<'a, X>(&self, area: &Area<'a>, x: X, points: &[Points]) -> Drawn<'a>

@@ -89,9 +89,10 @@ pub(crate) fn run(args: BenchArgs) -> Result<ExitCode> {
     let title = format!("workload {workload:?}, {clients} clients, {kind}");
     let done: u64 = outcome.tallies.values().map(succeeded).sum();
     let rate = (done as f64 / outcome.seconds).round();
-    match args.json {
-        true => say(format_args!("{}\n", as_json(&args.load, rate, &outcome)))?,
-        false => print(&format!("{rate} operations a second: {title}"), &outcome)?,
+    if args.json {
+        say(format_args!("{}\n", as_json(&args.load, rate, &outcome)))?
+    } else {
+        print(&format!("{rate} operations a second: {title}"), &outcome)?
     }
     if let Some(file) = &args.plot {
         write(file, plot::svg(&title, &outcome)?)?;

@@ -34,9 +34,10 @@ fn promises(founding: &Settings, now: Replication, nodes: usize, file: &Path) ->
     if let Some(name) = crate::program::variant() {
         return format!("the nodes run the variant {name}, for which nothing is promised");
     }
-    let flags = match now == Replication::of(founding) {
-        true => String::new(),
-        false => format!(" --nodes {nodes} --n {} --r {} --w {}", now.n, now.r, now.w),
+    let flags = if now == Replication::of(founding) {
+        String::new()
+    } else {
+        format!(" --nodes {nodes} --n {} --r {} --w {}", now.n, now.r, now.w)
     };
     let promises = now.over(founding).promises(nodes as u32);
     format!(

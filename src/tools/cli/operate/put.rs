@@ -225,9 +225,10 @@ fn nothing_to_delete(connect: &ConnectArgs) -> Result<ExitCode> {
 
 fn not_applied(connect: &ConnectArgs, why: &str) -> Result<ExitCode> {
     let why = format!("not applied: {why}");
-    match connect.json {
-        true => say(format_args!("{}\n", json!({ "result": "not-applied", "why": why })))?,
-        false => tell(why),
+    if connect.json {
+        say(format_args!("{}\n", json!({ "result": "not-applied", "why": why })))?
+    } else {
+        tell(why)
     }
     Ok(ExitCode::FAILURE)
 }

@@ -280,10 +280,7 @@ fn ask(
 /// The nodes in `DYNAMO_NODES`, or those of `dynamo cluster`.
 fn default_nodes() -> Result<Vec<Host>> {
     let given = std::env::var("DYNAMO_NODES").unwrap_or_default();
-    let known = match given.is_empty() {
-        true => NODES.to_vec(),
-        false => given.split(',').collect(),
-    };
+    let known = if given.is_empty() { NODES.to_vec() } else { given.split(',').collect() };
     let known = known
         .into_iter()
         .map(|node| host(node.trim()).map_err(|why| anyhow!("DYNAMO_NODES names {node:?}: {why}")));

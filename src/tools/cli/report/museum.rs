@@ -199,14 +199,13 @@ pub(crate) fn legend(records: &[Record]) -> String {
 pub fn page(records: &[Record]) -> String {
     let free = records.iter().filter(|record| record.is_as_catalogued()).count();
     let all = records.len();
-    let lesson = match free == all {
-        true => format!(
+    let lesson = if free == all {
+        format!(
             "{all} bugs that stores of this family had or could have. Within the bounds of these small scenarios this \
-             protocol shows none of them, unless a setting such as `quorum = sloppy` allows it."
-        ),
-        false => {
-            format!("{free} of {all} bugs are as expected. Those with `!` or `?` need a look.")
-        }
+         protocol shows none of them, unless a setting such as `quorum = sloppy` allows it."
+        )
+    } else {
+        format!("{free} of {all} bugs are as expected. Those with `!` or `?` need a look.")
     };
     let cases = records.iter().filter_map(|record| Some((&record.bug, record.case.as_ref()?)));
     let cases = cases.map(|(bug, case)| format!("{bug}: {case}."));

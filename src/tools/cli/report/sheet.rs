@@ -28,9 +28,10 @@ impl Sheet {
     /// Splits a heading into several lines, for a narrow column. A heading with spaces is split at
     /// them. A heading without spaces is split at its hyphens if it has more than 9 characters.
     pub(crate) fn stacked(heading: &str) -> String {
-        match heading.contains(' ') || heading.len() <= 9 {
-            true => heading.replace(' ', "\n"),
-            false => heading.replace('-', "-\n"),
+        if heading.contains(' ') || heading.len() <= 9 {
+            heading.replace(' ', "\n")
+        } else {
+            heading.replace('-', "-\n")
         }
     }
 

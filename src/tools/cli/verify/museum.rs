@@ -94,9 +94,8 @@ pub(crate) fn run(args: MuseumArgs) -> anyhow::Result<ExitCode> {
     }
     heed_interruptions()?;
     let limits = Limits { time: args.timeout, ..interruptible() };
-    let mut each = |record: &Record| match args.trace {
-        true => say(story(record)),
-        false => args.findings.say_one(record),
+    let mut each = |record: &Record| {
+        if args.trace { say(story(record)) } else { args.findings.say_one(record) }
     };
     let records = gather(&asked, limits, args.findings.resume.as_deref(), &mut each)?;
     match &records[..] {
@@ -172,9 +171,10 @@ fn place(bug: &str) -> Option<usize> {
 
 /// Returns the museum's entries for `bugs`, or all entries if `bugs` is empty.
 pub(super) fn asked(bugs: &[String]) -> anyhow::Result<Museum> {
-    let mut museum = match Path::new(FOLDER).is_dir() {
-        true => Museum::load(FOLDER)?,
-        false => dynamo_web::museum().clone(),
+    let mut museum = if Path::new(FOLDER).is_dir() {
+        Museum::load(FOLDER)?
+    } else {
+        dynamo_web::museum().clone()
     };
     museum.worlds.sort_by_key(|exhibit| place(&exhibit.bug));
     let is = |id: &str, bug: &String| id.eq_ignore_ascii_case(bug);

@@ -93,9 +93,10 @@ pub(crate) fn run(args: ProveArgs) -> anyhow::Result<ExitCode> {
     let proofs: Result<Vec<_>, _> = models.iter().copied().map(prove).collect();
     bar.finish_and_clear();
     let proof = proofs?.into_iter().reduce(Proof::and).context("there is no model")?;
-    match args.json {
-        true => say(format_args!("{}\n", serde_json::to_string(&proof)?))?,
-        false => say(text(&proof, own.is_none(), args.verbose))?,
+    if args.json {
+        say(format_args!("{}\n", serde_json::to_string(&proof)?))?
+    } else {
+        say(text(&proof, own.is_none(), args.verbose))?
     }
     let has_failed = proof.failures.iter().any(|it| it.outcome == Outcome::Failed);
     Ok(judged(has_failed, proof.is_complete()))

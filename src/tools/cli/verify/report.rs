@@ -84,13 +84,12 @@ fn checked(args: &ReportArgs) -> anyhow::Result<bool> {
     let started = Instant::now();
     let limits = Limits { states: args.max_states, time: args.timeout, ..interruptible() };
     let checks = CheckArgs::of(args.scenarios.clone(), limits);
-    let scenarios = match [PartName::Suite, PartName::Coverage, PartName::Actors]
-        .iter()
-        .any(|it| args.has(*it))
-    {
-        true => checks.scenarios()?,
-        false => Vec::new(),
-    };
+    let scenarios =
+        if [PartName::Suite, PartName::Coverage, PartName::Actors].iter().any(|it| args.has(*it)) {
+            checks.scenarios()?
+        } else {
+            Vec::new()
+        };
     let reports = check_all(&scenarios, &checks, &Interim::default(), &mut |_, _| Ok(()))?;
     let mut is_whole = reports.iter().all(|(_, report)| report.limited_by().is_none());
     let mut pages = Vec::new();

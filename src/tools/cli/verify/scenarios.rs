@@ -15,10 +15,7 @@ use std::path::{Path, PathBuf};
 /// name of a default scenario or topic (a folder of scenarios). If a topic and a scenario have the
 /// same name, the topic is selected. Use `TOPIC/NAME` to select the scenario.
 pub(super) fn files(name: &Path) -> anyhow::Result<Vec<PathBuf>> {
-    let files = match name.exists() {
-        true => Scenario::files(name)?,
-        false => in_suite(name)?,
-    };
+    let files = if name.exists() { Scenario::files(name)? } else { in_suite(name)? };
     ensure!(!files.is_empty(), "{} holds no .toml file", name.display());
     Ok(files)
 }
@@ -111,9 +108,10 @@ fn in_folder(path: &Path) -> PathBuf {
 }
 
 fn in_suite(name: &Path) -> anyhow::Result<Vec<PathBuf>> {
-    let suite = match Path::new(FOLDER).is_dir() {
-        true => Scenario::files(FOLDER)?,
-        false => dynamo_web::suite().map(|(path, _)| in_folder(path)).collect(),
+    let suite = if Path::new(FOLDER).is_dir() {
+        Scenario::files(FOLDER)?
+    } else {
+        dynamo_web::suite().map(|(path, _)| in_folder(path)).collect()
     };
     if name == Path::new(FOLDER) {
         return Ok(suite);

@@ -59,9 +59,10 @@ pub(crate) struct TheoremsArgs {
 }
 
 pub(crate) fn run(args: TheoremsArgs) -> anyhow::Result<ExitCode> {
-    let asked = match args.configurations.is_empty() {
-        true => required().collect(),
-        false => args.configurations.clone(),
+    let asked = if args.configurations.is_empty() {
+        required().collect()
+    } else {
+        args.configurations.clone()
     };
     if args.print {
         let worlds = asked.iter().flat_map(|one| one.worlds(args.faults, args.gets));

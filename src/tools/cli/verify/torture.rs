@@ -129,9 +129,10 @@ pub(crate) fn run(args: TortureArgs) -> Result<ExitCode> {
         }
         report => report?,
     };
-    let (conforms, journals) = match report.interrupted {
-        true => (true, "the journals are not checked".into()),
-        false => journals::conform(&folder.join(JOURNALS), args.json)?,
+    let (conforms, journals) = if report.interrupted {
+        (true, "the journals are not checked".into())
+    } else {
+        journals::conform(&folder.join(JOURNALS), args.json)?
     };
     if args.json {
         let mut object = serde_json::to_value(&report)?;
@@ -167,9 +168,10 @@ pub(crate) fn run(args: TortureArgs) -> Result<ExitCode> {
 fn incident_of(options: &Options, report: &Report) -> Incident {
     // Report a lost write only if the replicas have converged. Before that, a read can miss a write
     // that another replica still holds.
-    let property = match report.wrongs.lost.is_empty() || report.rest_after_ms.is_none() {
-        true => Property::Converges,
-        false => Property::NoLostWrite,
+    let property = if report.wrongs.lost.is_empty() || report.rest_after_ms.is_none() {
+        Property::Converges
+    } else {
+        Property::NoLostWrite
     };
     let operations = Op::ALL.iter().map(|op| (*op, true)).collect::<Vec<_>>();
     let outages = options.outages();

@@ -136,9 +136,10 @@ mod tests {
             (4.0, 'd', true),
             (9.0, 'e', true),
         ] {
-            match in_line {
-                true => queue.push_in_line(Time::from_ms(ms), name),
-                false => queue.push(Time::from_ms(ms), name),
+            if in_line {
+                queue.push_in_line(Time::from_ms(ms), name)
+            } else {
+                queue.push(Time::from_ms(ms), name)
             }
         }
         let mut until = |ms| {

@@ -84,9 +84,10 @@ fn random_crashes(
         }
         down.push((node, at_ms + for_ms));
         let event = Event::at(at_ms, for_ms);
-        plan.push(match erases && losses < crashes.disk_losses {
-            true => Event { erase: Some(node.into()), ..event },
-            false => Event { crash: Some(node.into()), ..event },
+        plan.push(if erases && losses < crashes.disk_losses {
+            Event { erase: Some(node.into()), ..event }
+        } else {
+            Event { crash: Some(node.into()), ..event }
         });
         losses += u32::from(erases);
     }

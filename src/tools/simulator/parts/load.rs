@@ -99,9 +99,10 @@ impl Load {
             Choice::Uniform => pick(random, self.keys as usize) as u32,
             Choice::Hotspot { keys, share } => {
                 let is_hot = uniform(random) < share || keys == self.keys;
-                match is_hot {
-                    true => pick(random, keys as usize) as u32,
-                    false => keys + pick(random, (self.keys - keys) as usize) as u32,
+                if is_hot {
+                    pick(random, keys as usize) as u32
+                } else {
+                    keys + pick(random, (self.keys - keys) as usize) as u32
                 }
             }
             Choice::Zipf(_) => chosen(&self.shares, random) as u32,

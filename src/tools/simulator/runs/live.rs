@@ -236,9 +236,10 @@ impl Live {
     }
 
     fn must_be_settled(&self) -> Result<(), String> {
-        match self.is_changing() {
-            true => Err("the members are changing; wait until the change is complete".into()),
-            false => Ok(()),
+        if self.is_changing() {
+            Err("the members are changing; wait until the change is complete".into())
+        } else {
+            Ok(())
         }
     }
 

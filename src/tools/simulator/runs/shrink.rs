@@ -55,9 +55,10 @@ impl Simulation {
             while size > 0 {
                 let mut from = 0;
                 while from < best.0.faults.events.len() {
-                    match improves(&mut best, &|setup| Some(without(setup, from, size)))? {
-                        true => has_shrunk = true,
-                        false => from += size,
+                    if improves(&mut best, &|setup| Some(without(setup, from, size)))? {
+                        has_shrunk = true
+                    } else {
+                        from += size
                     }
                 }
                 size /= 2;

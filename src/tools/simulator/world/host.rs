@@ -217,9 +217,10 @@ impl World {
             self.judge.wrong(Property::NoFalseFailure, self.now, what);
         }
         host.reaps = reaps;
-        let ms = match host.node().store().has_uncommitted() {
-            true => self.timings.commit_ms(&mut self.random.nodes),
-            false => 0.0,
+        let ms = if host.node().store().has_uncommitted() {
+            self.timings.commit_ms(&mut self.random.nodes)
+        } else {
+            0.0
         };
         if ms == 0.0 {
             return self.committed(node);
@@ -254,10 +255,7 @@ impl World {
         if host.server.has_closed(host.inbox.is_empty()) {
             return self.exit(node);
         }
-        match host.inbox.is_empty() {
-            true => self.set_alarm(node),
-            false => self.begin_turn(node),
-        }
+        if host.inbox.is_empty() { self.set_alarm(node) } else { self.begin_turn(node) }
     }
 
     /// If the datagram asks this node to read a key, records whether the node already has a value

@@ -201,9 +201,10 @@ impl World {
         let list = self.layouts.ring.preference_list(&name);
         let has_changed =
             self.layouts.latest.version() > 0 || self.layouts.latest.change().is_some();
-        let holders: Vec<u32> = match has_changed {
-            true => (0..self.hosts.len() as u32).collect(),
-            false => list.primaries().iter().map(|node| node.0 as u32).collect(),
+        let holders: Vec<u32> = if has_changed {
+            (0..self.hosts.len() as u32).collect()
+        } else {
+            list.primaries().iter().map(|node| node.0 as u32).collect()
         };
         let holders = holders.into_iter().filter(|node| self.hands_off(*node));
         let holders = holders.map(|node| &self.hosts[node as usize]);

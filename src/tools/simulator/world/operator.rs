@@ -183,14 +183,13 @@ impl World {
         self.hosts.iter().filter(|host| !host.is_stopped).map(|host| host.node()).filter_map(
             |node| {
                 let known = node.membership()?;
-                let knows = match self.layouts.latest.has(node.id()) {
-                    true => {
-                        known.version() == self.layouts.latest.version()
-                            && known.current() == self.layouts.latest.current()
-                            && known.change().is_none()
-                            && !node.is_unconfirmed()
-                    }
-                    false => !node.is_member(),
+                let knows = if self.layouts.latest.has(node.id()) {
+                    known.version() == self.layouts.latest.version()
+                        && known.current() == self.layouts.latest.current()
+                        && known.change().is_none()
+                        && !node.is_unconfirmed()
+                } else {
+                    !node.is_member()
                 };
                 (!knows || node.is_settling())
                     .then(|| format!("{} is in {known}", self.setup.name(node.id().0 as u32)))

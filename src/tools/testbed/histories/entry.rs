@@ -169,9 +169,10 @@ impl Entry {
     /// Describes this entry's position for an error message, as in `line 3`. If `other` is on the
     /// same line, adds the record number, as in `line 1 (event 3)`.
     pub(super) fn place_beside(&self, other: &Entry) -> String {
-        match self.line == other.line {
-            true => format!("line {} (event {})", self.line, self.number),
-            false => format!("line {}", self.line),
+        if self.line == other.line {
+            format!("line {} (event {})", self.line, self.number)
+        } else {
+            format!("line {}", self.line)
         }
     }
 }

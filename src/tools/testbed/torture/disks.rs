@@ -61,13 +61,15 @@ pub fn torture_disks(
         }
         let history = history.as_ref().context("the first trial makes it")?;
         let is_cut = trial % 3 == 2 && !snapshots;
-        let damage = match snapshots {
-            true => Damage::Snapshot,
-            false => Damage::SURVIVED[dice.random_range(0..Damage::SURVIVED.len())],
+        let damage = if snapshots {
+            Damage::Snapshot
+        } else {
+            Damage::SURVIVED[dice.random_range(0..Damage::SURVIVED.len())]
         };
-        let (what, result) = match is_cut {
-            true => ("power cut", history.power_cut(&mut dice)),
-            false => (damage.name(), history.damaged(damage, &mut dice)),
+        let (what, result) = if is_cut {
+            ("power cut", history.power_cut(&mut dice))
+        } else {
+            (damage.name(), history.damaged(damage, &mut dice))
         };
         let [count, anew] = report.trials.entry(what).or_default();
         *count += 1;

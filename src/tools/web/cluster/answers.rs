@@ -155,9 +155,7 @@ fn stored(replicas: &Replicas) -> String {
 fn found(siblings: &[Written]) -> (String, Vec<String>) {
     let stored = siblings.iter().filter_map(|written| written.value.as_ref());
     let values = Vec::from_iter(stored.map(|value| String::from_utf8_lossy(&value.0).into_owned()));
-    let deleted = match values.len() < siblings.len() {
-        true => ", and a delete that had not seen it",
-        false => "",
-    };
+    let deleted =
+        if values.len() < siblings.len() { ", and a delete that had not seen it" } else { "" };
     (visible(&values.join(" and ")) + deleted, values)
 }

@@ -84,9 +84,10 @@ impl Plan {
 /// The page with the form, and the link that starts the cluster.
 pub(super) fn page(query: &Query, can_be_real: bool, running: Vec<(u64, Plan)>) -> Markup {
     let shown = |field: &Field<'_>| field.show(query.get(field.0).unwrap_or(field.3));
-    let place = match can_be_real {
-        true => &FIELDS[5],
-        false => &Field("on", "Nodes are", Choice(&PLACES[..1]), "simulated"),
+    let place = if can_be_real {
+        &FIELDS[5]
+    } else {
+        &Field("on", "Nodes are", Choice(&PLACES[..1]), "simulated")
     };
     html! {
         header {

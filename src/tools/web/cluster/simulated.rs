@@ -61,9 +61,10 @@ impl Running for Simulated {
     }
 
     fn ask(&mut self, node: usize, key: Key, operation: Operation) -> Result<u64, String> {
-        match self.live.is_up(node as u32) {
-            true => Ok(self.live.ask(node as u32, key, operation).client.0),
-            false => Err(format!("n{node} is down, and cannot be asked")),
+        if self.live.is_up(node as u32) {
+            Ok(self.live.ask(node as u32, key, operation).client.0)
+        } else {
+            Err(format!("n{node} is down, and cannot be asked"))
         }
     }
 

@@ -140,9 +140,10 @@ impl World {
         if let Some(bug) = query.get("bug") {
             let (exhibit, link) = (scenarios::exhibit(bug)?, run.with("bug", bug));
             let is_safe = query.get("decision") == Some("right");
-            let (scenario, link) = match is_safe {
-                true => (&exhibit.safe, link.with("decision", "right")),
-                false => (&exhibit.broken, link),
+            let (scenario, link) = if is_safe {
+                (&exhibit.safe, link.with("decision", "right"))
+            } else {
+                (&exhibit.broken, link)
             };
             let (scenario, property) = (scenario.clone(), Some(exhibit.property));
             let from = Origin::Bug { exhibit, is_safe };

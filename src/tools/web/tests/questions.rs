@@ -179,9 +179,10 @@ fn choices(page: &str) -> Vec<Vec<(String, String)>> {
     for name in asked(page, "data-name") {
         let control = page.split(&format!(" id=\"{name}\"")).nth(1).unwrap();
         let control = control.split("class=\"problem\"").next().unwrap();
-        let values = match control.contains("<option") {
-            true => asked(control, "option value"),
-            false => ["1", "2", "3"].map(String::from).to_vec(),
+        let values = if control.contains("<option") {
+            asked(control, "option value")
+        } else {
+            ["1", "2", "3"].map(String::from).to_vec()
         };
         let with = |known: &Vec<(String, String)>| {
             let (known, name) = (known.clone(), name.clone());

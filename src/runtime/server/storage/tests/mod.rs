@@ -145,9 +145,10 @@ fn name(random: &mut Xoshiro256PlusPlus) -> RecordKey {
 /// Returns a random record, up to a few pages long.
 fn record(random: &mut Xoshiro256PlusPlus) -> Record {
     let steps = random.next_u64() % 600;
-    match random.next_u64().is_multiple_of(4) {
-        true => Record::Session(steps),
-        false => Record::Staged(vec![Step::Leave(NodeId(steps)); steps as usize]),
+    if random.next_u64().is_multiple_of(4) {
+        Record::Session(steps)
+    } else {
+        Record::Staged(vec![Step::Leave(NodeId(steps)); steps as usize])
     }
 }
 

@@ -323,9 +323,10 @@ impl Admin {
     }
 
     fn print(&self, json: &Value, text: &str) -> Result<ExitCode> {
-        match self.json {
-            true => say(format_args!("{json}\n"))?,
-            false => say(text)?,
+        if self.json {
+            say(format_args!("{json}\n"))?
+        } else {
+            say(text)?
         }
         Ok(ExitCode::SUCCESS)
     }

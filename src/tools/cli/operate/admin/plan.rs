@@ -224,9 +224,10 @@ fn text(plan: &Plan, estimate: Option<(u64, u64)>) -> String {
 /// Describes the effects of changing N, R or W: the data to transfer, and the fraction of all keys
 /// that each node stores before and after.
 fn resize_text(plan: &Plan, [old, new]: [Replication; 2], about: &str) -> String {
-    let warning = match u16::from(new.r) + u16::from(new.w) > u16::from(new.n) {
-        true => "",
-        false => "R + W is not above N, so a get can miss an acknowledged put\n",
+    let warning = if u16::from(new.r) + u16::from(new.w) > u16::from(new.n) {
+        ""
+    } else {
+        "R + W is not above N, so a get can miss an acknowledged put\n"
     };
     let loads = [&plan.before, &plan.after].map(|layout| Ring::new(layout).load());
     let mut stores = table(["node", "stores before", "after"]);

@@ -103,9 +103,10 @@ pub(crate) fn run(args: NodeArgs) -> Result<ExitCode> {
     file.config.read_secrets()?;
     let name = file.config.name().to_owned();
     let failed = |error: &dyn Display| {
-        match args.json {
-            true => tracing::error!(node = name, "{error}"),
-            false => tell(format_args!("error: node {name}: {error}")),
+        if args.json {
+            tracing::error!(node = name, "{error}")
+        } else {
+            tell(format_args!("error: node {name}: {error}"))
         }
         Ok(ExitCode::FAILURE)
     };

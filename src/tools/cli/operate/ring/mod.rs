@@ -142,9 +142,10 @@ pub(crate) fn run(args: RingArgs) -> Result<ExitCode> {
         }
         format!("{object:#}")
     } else {
-        let first = match places.is_empty() {
-            true => shares::ownership_table(&ring) + &shares::owners_up_table(&ring, &down),
-            false => place_table(&places, !down.is_empty()),
+        let first = if places.is_empty() {
+            shares::ownership_table(&ring) + &shares::owners_up_table(&ring, &down)
+        } else {
+            place_table(&places, !down.is_empty())
         };
         let read = match ring.scale {
             Some(Scale::Signed) => {

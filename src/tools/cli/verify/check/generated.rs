@@ -43,9 +43,10 @@ struct Stall {
 
 pub(super) fn alone(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     let tried = tried(args);
-    match args.json {
-        true => say(tried.json(args))?,
-        false => say_findings(&(tried.surprise().unwrap_or_default() + &tried.sentence() + "\n"))?,
+    if args.json {
+        say(tried.json(args))?
+    } else {
+        say_findings(&(tried.surprise().unwrap_or_default() + &tried.sentence() + "\n"))?
     }
     Ok(judged(tried.is_refuted(), tried.is_whole))
 }

@@ -228,9 +228,10 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
         }
         say(format_args!("{line}\n"))
     };
-    let reports = match args.large.is_asked() {
-        true => args.large.check_all(&scenarios, args, interim, &mut tell),
-        false => check_all(&scenarios, args, interim, &mut tell),
+    let reports = if args.large.is_asked() {
+        args.large.check_all(&scenarios, args, interim, &mut tell)
+    } else {
+        check_all(&scenarios, args, interim, &mut tell)
     };
     let reports = match reports {
         Ok(reports) => reports,

@@ -72,9 +72,10 @@ pub(super) fn text(
         return format!("\n{}\n", parts.join("\n\n"));
     }
     parts.extend((tally.all() > 0).then(|| topics(reports)));
-    match args.verbose {
-        true => parts.extend(caveats(reports, &tally, elapsed)),
-        false => parts.push(main_caveats(reports, &tally, elapsed)),
+    if args.verbose {
+        parts.extend(caveats(reports, &tally, elapsed))
+    } else {
+        parts.push(main_caveats(reports, &tally, elapsed))
     }
     parts.extend(reservations::placements_of_the_suite(&unlisted));
     parts.extend(tried.map(Tried::sentence));

@@ -106,9 +106,10 @@ pub(crate) fn run(args: PbsArgs) -> anyhow::Result<ExitCode> {
     let sources: BTreeSet<_> =
         [&legs.w, &legs.a, &legs.r, &legs.s].iter().flat_map(|it| it.sources()).collect();
     let is_one_table = !sources.is_empty() && !dynamo_text_files::has_ending(name, "toml");
-    let (legs, name) = match args.local {
-        true => (legs.with_local_coordinators(), format!("{name} (local coordinators)")),
-        false => (legs, name.clone()),
+    let (legs, name) = if args.local {
+        (legs.with_local_coordinators(), format!("{name} (local coordinators)"))
+    } else {
+        (legs, name.clone())
     };
     let study = Study::new(legs, quorum, args.t.clone(), args.samples, args.seed)?;
     let progress = ProgressBar::new(args.samples);
@@ -212,10 +213,7 @@ fn text(args: &PbsArgs, name: &str, quorum: Quorum, outcome: &Outcome) -> String
     });
     let versions: Vec<String> =
         within_versions(quorum).map(|(k, p)| format!("{k}: {}", share(p))).collect();
-    let strict = match quorum.is_strict() {
-        true => "R + W > N: every read is consistent.\n",
-        false => "",
-    };
+    let strict = if quorum.is_strict() { "R + W > N: every read is consistent.\n" } else { "" };
     format!(
         "{}, {} samples, seed {}\n\n{}\n\n{}\n\n{strict}\
          Within k versions, if quorums are random and nothing spreads: {}",

@@ -32,11 +32,12 @@ impl OwnerFlags {
         };
         let limits =
             String::from_iter([("pr", self.pr), ("pw", self.pw)].into_iter().filter_map(limit));
-        match limits.is_empty() {
-            true => down,
-            false => format!(
+        if limits.is_empty() {
+            down
+        } else {
+            format!(
                 "{down} That, and each answer that names neither pr nor pw, is about requests without them.{limits}"
-            ),
+            )
         }
     }
 }

@@ -160,9 +160,10 @@ pub(crate) fn run(mut args: PromisesArgs) -> anyhow::Result<ExitCode> {
 fn cluster(settings: Settings, nodes: Option<u8>) -> anyhow::Result<Cluster> {
     let nodes = nodes.unwrap_or(enough_nodes(&settings));
     let cluster = Cluster { nodes, settings, policy: Policy::default() };
-    match is_searchable(&cluster) {
-        true => smallest(cluster).check()?,
-        false => settings.check(Some(nodes.into())).map_err(|bad| bad.problem)?,
+    if is_searchable(&cluster) {
+        smallest(cluster).check()?
+    } else {
+        settings.check(Some(nodes.into())).map_err(|bad| bad.problem)?
     }
     Ok(cluster)
 }
@@ -232,9 +233,10 @@ impl PromisesArgs {
                 self.config.as_ref().map_or(zones::flags(cluster), |_| self.settings.words());
             let flags = self.zones.flag(self.config.as_deref()) + &settings;
             say_findings(&(zones.text(&flags) + &levels.text()))?;
-            let end = match self.verbose {
-                true => limits::whole(cluster, self.faults, &self.bounds()),
-                false => limits::brief(&answers, self.faults),
+            let end = if self.verbose {
+                limits::whole(cluster, self.faults, &self.bounds())
+            } else {
+                limits::brief(&answers, self.faults)
             };
             say(format!("\n{}\n{end}{}", paragraph("", &down), self.differences()))?;
         }
@@ -438,9 +440,10 @@ impl PromisesArgs {
                     None => text += "     To go on:   --timeout 10m\n",
                 }
                 for remedy in &answer.remedies {
-                    let head = match remedy.broken_by.is_empty() {
-                        true => "     To get it:  ",
-                        false => "     Less often: ",
+                    let head = if remedy.broken_by.is_empty() {
+                        "     To get it:  "
+                    } else {
+                        "     Less often: "
                     };
                     text += &format!("{}\n", paragraph(head, &answer.advice(remedy)));
                     let costs = remedy.costs();

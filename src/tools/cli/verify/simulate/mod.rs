@@ -177,9 +177,10 @@ fn code(sum: &Sum, is_whole: bool) -> ExitCode {
 }
 
 fn tell(sum: &Sum, source: &str, json: bool) -> anyhow::Result<()> {
-    match json {
-        true => say(format_args!("{}\n", json::print(sum)?)),
-        false => say(format_args!("{}\n", text::of(sum, source))),
+    if json {
+        say(format_args!("{}\n", json::print(sum)?))
+    } else {
+        say(format_args!("{}\n", text::of(sum, source)))
     }
 }
 

@@ -18,10 +18,7 @@ pub(super) fn of(sum: &Sum, source: &str) -> String {
     }
     let mut parts = vec![head(sum), shortfall(sum), super::service::tables(sum), properties(sum)];
     parts.extend([steps(sum, source), latencies(outcome)]);
-    parts.push(match outcome.probes.is_empty() {
-        true => staleness(outcome),
-        false => probes(outcome),
-    });
+    parts.push(if outcome.probes.is_empty() { staleness(outcome) } else { probes(outcome) });
     parts.push(contexts(outcome));
     parts.push(listed("Bytes that the nodes sent, by kind of message", outcome.bytes()));
     let counts = outcome.counts.iter().filter(|(name, _)| !name.starts_with(BYTES));

@@ -167,9 +167,10 @@ impl World {
 
     pub(super) fn set_full(&mut self, node: u32, is_full: bool) {
         self.hosts[node as usize].disk_mut().is_full = is_full;
-        match is_full {
-            true => self.operator.runbook.full.insert(node),
-            false => self.operator.runbook.full.remove(&node),
+        if is_full {
+            self.operator.runbook.full.insert(node)
+        } else {
+            self.operator.runbook.full.remove(&node)
         };
     }
 }

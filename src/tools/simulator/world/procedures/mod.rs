@@ -85,9 +85,10 @@ impl World {
                     self.operator.runbook.veterans.iter().filter(|it| !members.contains(it));
                 let node = self.draw(&Vec::from_iter(former.copied()))?;
                 let join = change(vec![Step::Join(self.joiner(node))]);
-                match self.spares().contains(&node) {
-                    true => vec![join],
-                    false => vec![Stop(node), Erase(node), Boot(node), join],
+                if self.spares().contains(&node) {
+                    vec![join]
+                } else {
+                    vec![Stop(node), Erase(node), Boot(node), join]
                 }
             }
             Procedure::WipeDisk if !may_lose_disk => return None,

@@ -231,8 +231,10 @@ impl BusyCluster {
             let is_deep = self.is_deep;
             let mut ask = |requests: BTreeMap<NodeId, Scan>| {
                 self.write();
-                let answer =
-                    |(node, scan): (&NodeId, _)| { let owner = &mut self.owners[node.0 as usize]; (*node, owner.background.pages.page(&mut owner.base, scan)) };
+                let answer = |(node, scan): (&NodeId, _)| {
+                    let owner = &mut self.owners[node.0 as usize];
+                    (*node, owner.background.pages.page(&mut owner.base, scan))
+                };
                 let mut pages = BTreeMap::from_iter(requests.iter().map(answer));
                 pages.entry(NodeId(2)).and_modify(edit);
                 pages
