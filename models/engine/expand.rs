@@ -1,7 +1,7 @@
 //! Processes one batch of the breadth-first search, in two phases. First, several threads compute
 //! the successors of the batch's states. Then one thread assigns numbers to the new states.
 
-use crate::breadth::PIECE;
+use crate::batches::PIECE;
 use crate::fairness::{Duty, HELD_BACK, OUTSIDE};
 use crate::ledger::Ledger;
 use crate::space::{Marks, Space};
@@ -11,7 +11,7 @@ use hashbrown::HashTable;
 /// their target states are stored separately, because a target state is needed only if it is new.
 pub(crate) struct Expanded<S> {
     states: Vec<Parent>,
-    steps: Vec<Step>,
+    steps: Vec<PathStep>,
     /// The target state of each [`To::Unseen`] step, in the order of `steps`.
     unseen: Vec<S>,
 }
@@ -26,7 +26,7 @@ struct Parent {
     held_back: Option<Vec<Duty>>,
 }
 
-struct Step {
+struct PathStep {
     to: To,
     is_fault: bool,
     kind: u8,
@@ -81,7 +81,7 @@ pub(crate) fn expand<S: Space>(
             let duty = if may_recur { space.duty(state, action) } else { None };
             may_recur &= duty != Some(Duty::Once);
             let (is_fault, kind) = (space.is_fault(action), space.kind(action));
-            expanded.steps.push(Step { to, is_fault, kind, duty });
+            expanded.steps.push(PathStep { to, is_fault, kind, duty });
         });
         let held_back = may_recur.then(|| space.held_back(state));
         let steps = expanded.steps.len() - begin;

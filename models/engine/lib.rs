@@ -32,6 +32,7 @@
 
 #![warn(missing_docs)]
 
+mod batches;
 mod breadth;
 mod checkpoint;
 pub mod clock;

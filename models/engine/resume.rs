@@ -1,7 +1,9 @@
 //! Rebuilds the frontier of an exploration, the states that are not expanded yet, from its
 //! checkpoint. A checkpoint contains no whole states.
 
-use crate::breadth::{BATCH, PIECE, Waiting};
+use crate::batches::BATCH;
+use crate::batches::PIECE;
+use crate::batches::Waiting;
 use crate::ledger::Ledger;
 use crate::space::{Marks, Space};
 use crate::threads::Threads;

@@ -28,7 +28,7 @@ pub mod refinement;
 pub use invariants::recovery::NodeStep;
 pub use invariants::work::{Work, idle_work};
 pub use ivy::{Model, SyntaxError};
-pub use prove::{Failure, Obligation, Outcome, Proof, Solver, SolverError, Statement, Theorem};
+pub use prove::{Failure, Obligation, Proof, ProofResult, Solver, SolverError, Statement, Theorem};
 pub use refinement::horizons::check_with_horizons;
 pub use refinement::reaping::Reaping;
 

@@ -7,7 +7,6 @@
 //! no verdict claims all placements.
 
 use super::large::{Member, fallbacks_reached};
-use super::ring::MAX_LISTS;
 use super::{Problem, Property, Scenario};
 use dynamo_protocol::ring::{Layout, PreferenceList, Ring};
 use std::collections::BTreeSet;
@@ -133,3 +132,6 @@ impl<'a> Translation<'a> {
         chosen
     }
 }
+
+/// The maximum number of preference lists in `[ring]`.
+pub(super) const MAX_LISTS: usize = 512;

@@ -6,6 +6,7 @@
 //! The few nodes that stand for a large cluster have no ring of their own that could match the real
 //! one. Such a scenario has the preference lists themselves, which `lists.rs` selects.
 
+use super::lists::MAX_LISTS;
 use super::print::quoted;
 use super::table::{Located, Table};
 use super::{MAX_NODES, Placement, Problem, Scenario, ScenarioError, stem};
@@ -13,9 +14,6 @@ use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::ring::{Layout, LayoutError, MAX_NAME_BYTES, Member, Ring, Strategy};
 
 pub(super) const KEYS: &[&str] = &["names", "ids", "lists", "omitted"];
-
-/// The maximum number of preference lists in `[ring]`.
-pub(super) const MAX_LISTS: usize = 512;
 
 /// The `[ring]` table of a scenario. It is empty if the checker may choose the ring.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]

@@ -61,11 +61,11 @@ impl<T: Serialize> Serialize for Extended<T> {
 impl<'de, T: Deserialize<'de>> Deserialize<'de> for Extended<T> {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         if from.is_human_readable() {
-from.deserialize_any(ExtendedVisitor(PhantomData))
-} else {
+            from.deserialize_any(ExtendedVisitor(PhantomData))
+        } else {
             // Read the value as the tuple `(byte, T)`. Postcard does not encode a tuple's length,
             // so the visitor can stop after the byte if no `T` follows.
-from.deserialize_tuple(2, ExtendedVisitor(PhantomData))
+            from.deserialize_tuple(2, ExtendedVisitor(PhantomData))
         }
     }
 }

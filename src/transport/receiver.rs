@@ -9,6 +9,7 @@
 use super::batching::{BatchPause, Batching};
 use super::codec::{ACKNOWLEDGED_AHEAD, Acknowledgement, MAX_PIECE_BYTES, Packed, Refused};
 use super::traffic::{Fingerprint, SHORT_PIECES, Traffic};
+use super::window::MAX_AGE;
 use super::window::Window;
 use crate::counters::Counters;
 use crate::leg::Leg;
@@ -16,9 +17,6 @@ use crate::moment::Moment;
 use crate::recent::RecentBytes;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
-
-/// The sender abandons a transfer that makes no progress for this long.
-pub const MAX_AGE: Duration = Duration::from_secs(2);
 
 /// The maximum number of concurrent transfers to one receiver. Further transfers wait.
 pub(crate) const MAX_OPEN: usize = 64;

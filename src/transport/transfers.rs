@@ -9,13 +9,13 @@
 //! below `reap-ms`: the removal of tombstones relies on no message arriving later than `reap-ms`
 //! after it was sent.
 
-pub use super::receiver::MAX_AGE;
 pub(crate) use super::receiver::MAX_OPEN;
 
 use super::batching::Batching;
 use super::codec::{Acknowledgement, Datagram, Packed, Refused};
 use super::receiver::Receiver;
 use super::traffic::Traffic;
+pub use super::window::MAX_AGE;
 use crate::counters::Counters;
 use crate::moment::Moment;
 use std::collections::{BTreeMap, BTreeSet};

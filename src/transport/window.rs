@@ -22,7 +22,6 @@
 //! | Loss detection by time: RFC 8985 | The quarter of a smoothed round trip counts from the acknowledgement that overtakes a piece. There are no tail loss probes |
 //! | Pacing and ECN: RFC 9002 | There is neither. A peer gets at most 300 KB and 64 large messages in a round trip: 25 Mbit/s at 100 ms |
 
-use super::receiver::MAX_AGE;
 use std::time::Duration;
 
 /// The initial congestion window, in datagrams.
@@ -191,3 +190,6 @@ impl Window {
         self.answered = next;
     }
 }
+
+/// The sender abandons a transfer that makes no progress for this long.
+pub const MAX_AGE: Duration = Duration::from_secs(2);

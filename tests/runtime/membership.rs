@@ -7,7 +7,7 @@ use dynamo_protocol::membership::{LayoutHash, Stage};
 use dynamo_protocol::message::Refusal;
 use dynamo_protocol::ring::Strategy;
 use dynamo_protocol::settings::{Quorum, Settings};
-use dynamo_testbed::torture::judge::{Outcome, Seen, Write, judge};
+use dynamo_testbed::torture::judge::{Seen, Write, WriteResult, judge};
 use dynamo_testbed::torture::siblings;
 use dynamo_transport::status::{Digests, disagreements};
 use dynamo_udp::client::{Client, ClientError, PutError, Read};
@@ -69,9 +69,9 @@ fn work(me: usize, mut nodes: Vec<SocketAddr>, stop: &AtomicBool) -> Done {
         let value = Value::from(format!("{me}-{turn}").as_str());
         let told = client.put(&key, value.clone(), Some(context));
         let outcome = match told {
-            Ok(_) => Outcome::Acknowledged,
-            Err(PutError::MaybeApplied(_)) => Outcome::Maybe,
-            Err(_) => Outcome::NotApplied,
+            Ok(_) => WriteResult::Acknowledged,
+            Err(PutError::MaybeApplied(_)) => WriteResult::Maybe,
+            Err(_) => WriteResult::NotApplied,
         };
         let (id, read) = (client.last_request(), read.into_keys().collect());
         done.writes.push(Write { id, key, value: Some(value), read, outcome });
@@ -118,11 +118,11 @@ fn assert_nothing_lost(cluster: &Cluster, nodes: &[usize], all: &[Done]) {
     let unanswered: Vec<&String> = all.iter().flat_map(|done| &done.unanswered).collect();
     let writes: Vec<Write> = all.iter().flat_map(|done| done.writes.clone()).collect();
     let of = |outcome| writes.iter().filter(|write| write.outcome == outcome).count();
-    let (stored, maybe) = (of(Outcome::Acknowledged), of(Outcome::Maybe));
+    let (stored, maybe) = (of(WriteResult::Acknowledged), of(WriteResult::Maybe));
     println!(
         "{reads} reads, {} unanswered; {stored} writes stored, {maybe} maybe, {} not applied",
         unanswered.len(),
-        of(Outcome::NotApplied)
+        of(WriteResult::NotApplied)
     );
     let wrongs = judge(&writes, &read_all(cluster, nodes));
     assert!(wrongs.is_empty(), "{wrongs:?}");

@@ -3,7 +3,7 @@
 #![cfg(feature = "verify")]
 
 use dynamo_latency::{Delay, Latency};
-use dynamo_testbed::measure::{Options, Report, run};
+use dynamo_testbed::measure::{Measurement, Options, run};
 use serde_json::Value;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
-fn measured((r, w): (u8, u8), latency: Latency, times: &[f64], puts: u64) -> Report {
+fn measured((r, w): (u8, u8), latency: Latency, times: &[f64], puts: u64) -> Measurement {
     let options = Options { n: 3, r, w, t: times.into(), puts, clients: 8 };
     let binary = env!("CARGO_BIN_EXE_dynamo").as_ref();
     let report = run(binary, latency, &options, &|_| true).unwrap();

@@ -9,7 +9,7 @@ use dynamo_models::trace::json::CORE_VERSION;
 use dynamo_models::trace::{Trace, TraceFile, replay_on_core};
 use dynamo_protocol::ids::NodeId;
 use dynamo_testbed::replay::stage::follow;
-use dynamo_testbed::replay::udp::Cluster;
+use dynamo_testbed::replay::udp::UdpCluster;
 use dynamo_testbed::replay::{Venue, replay};
 use dynamo_udp::disk::Sabotage;
 use std::path::Path;
@@ -94,7 +94,7 @@ fn planted_mistakes_are_found_at_their_step() {
         (Some(Sabotage::SkipMerge), Some("step 5, ")),
         (Some(Sabotage::LateCommit), Some("step 6, ")),
     ] {
-        let mut cluster = Cluster::new(&trace, Path::new(BINARY)).unwrap();
+        let mut cluster = UdpCluster::new(&trace, Path::new(BINARY)).unwrap();
         if let Some(mistake) = mistake {
             cluster = cluster.with_sabotage(NodeId(1), mistake);
         }

@@ -126,11 +126,8 @@ impl ClusterModel {
         }
         let (ghost, missing) = (&state.run.ghost, state.run.ghost.lost(held));
         let lost = || ghost.lost(self.merge_of(&self.disks(state), ghost, |_, _| true));
-        if missing.is_empty() || missing.without(lost()).is_empty() {
-            Ok(())
-        } else {
-            Err(Disagreement::Stranded)
-        }
+        let is_complete = missing.is_empty() || missing.without(lost()).is_empty();
+        if is_complete { Ok(()) } else { Err(Disagreement::Stranded) }
     }
 
     /// Checks that all members have the same ring layout, and that no membership change is in

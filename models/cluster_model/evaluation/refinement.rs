@@ -8,7 +8,7 @@ use crate::rules::ClusterModel;
 use crate::rules::memo::Memo;
 use crate::state::event::{Deviation, Event, Handled};
 use crate::state::{Disk, Host};
-use dynamo_proofs::refinement::{Outside, Step};
+use dynamo_proofs::refinement::{CoreStep, Outside};
 use dynamo_proofs::{NodeStep, Reaping, Work, check_with_horizons, idle_work};
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{NodeId, RequestId};
@@ -150,7 +150,7 @@ impl ClusterModel {
             let id = taken_back?;
             (*name == RecordKey::Session(id.client)).then_some(Record::Session(id.sequence))
         };
-        let step = Step {
+        let step = CoreStep {
             settings: self.config().settings(),
             node,
             input: &input,

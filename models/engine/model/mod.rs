@@ -15,7 +15,7 @@ use crate::{
     Exploration, Limits, MOST_PROPERTIES, Progress, Property, PropertyKind, Query, Search, Stopped,
     fingerprint,
 };
-use space::{CROSSED_BOUNDARY, ModelSpace, Step};
+use space::{CROSSED_BOUNDARY, ModelSpace, PathStep};
 use stateright::{Expectation, Model};
 use std::hash::Hash;
 
@@ -126,8 +126,8 @@ fn pass<'a, M: Model, E>(
     asked: &[Property],
     name: &str,
     settings: &mut Settings,
-    search: &mut impl FnMut(Pass<ModelSpace<'a, M>>) -> Result<Exploration<Step<M::Action>>, E>,
-) -> Result<Exploration<Step<M::Action>>, E> {
+    search: &mut impl FnMut(Pass<ModelSpace<'a, M>>) -> Result<Exploration<PathStep<M::Action>>, E>,
+) -> Result<Exploration<PathStep<M::Action>>, E> {
     let without_root = |progress: &Progress| Progress {
         unique: progress.unique.saturating_sub(1),
         depth: progress.depth.saturating_sub(1),

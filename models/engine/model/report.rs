@@ -1,6 +1,6 @@
 //! The verdicts on the properties of a Stateright model.
 
-use super::space::{ModelSpace, Step};
+use super::space::{ModelSpace, PathStep};
 use crate::{Exploration, Progress, Property, Stopped};
 use stateright::{Expectation, Model, Path};
 use std::fmt;
@@ -97,7 +97,7 @@ where
     pub(super) fn decide<M: Model<State = State, Action = Action> + Sync>(
         &mut self,
         space: &ModelSpace<M>,
-        found: &Exploration<Step<Action>>,
+        found: &Exploration<PathStep<Action>>,
         property: Property,
     ) {
         let trace = found.trace(property);

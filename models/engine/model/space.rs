@@ -33,7 +33,7 @@ pub enum Node<S> {
 }
 
 #[derive(Clone)]
-pub enum Step<A> {
+pub enum PathStep<A> {
     /// A step from the artificial root to the model's initial state with this index.
     Start(usize),
     Take(A),
@@ -68,13 +68,13 @@ where
 {
     /// Returns the steps that the model lists for a state. The model's `next_state` may still
     /// reject some of these steps.
-    fn offered(&self, node: &Node<M::State>) -> Vec<Step<M::Action>> {
+    fn offered(&self, node: &Node<M::State>) -> Vec<PathStep<M::Action>> {
         match node {
-            Node::Root => (0..self.initial.len()).map(Step::Start).collect(),
+            Node::Root => (0..self.initial.len()).map(PathStep::Start).collect(),
             Node::State(state) if self.goal(node) == Goal::Missed => {
                 let mut actions = Vec::new();
                 self.model.actions(state, &mut actions);
-                actions.into_iter().map(Step::Take).collect()
+                actions.into_iter().map(PathStep::Take).collect()
             }
             Node::State(_) | Node::Outside => Vec::new(),
         }
@@ -85,15 +85,15 @@ where
     fn after(
         &self,
         node: &Node<M::State>,
-        step: &Step<M::Action>,
+        step: &PathStep<M::Action>,
         marks: &mut Marks,
     ) -> Option<Node<M::State>> {
         let next = match (node, step) {
-            (_, Step::Start(index)) => return Some(Node::State(self.initial[*index].clone())),
-            (Node::State(state), Step::Take(action)) => {
+            (_, PathStep::Start(index)) => return Some(Node::State(self.initial[*index].clone())),
+            (Node::State(state), PathStep::Take(action)) => {
                 self.model.next_state(state, action.clone())?
             }
-            (Node::Root | Node::Outside, Step::Take(_)) => return None,
+            (Node::Root | Node::Outside, PathStep::Take(_)) => return None,
         };
         if self.model.within_boundary(&next) {
             return Some(Node::State(next));
@@ -103,18 +103,18 @@ where
     }
 
     /// Converts a trace of the engine to a Stateright `Path`.
-    pub(super) fn path(&self, trace: &[Step<M::Action>]) -> Option<Path<M::State, M::Action>> {
-        let [Step::Start(index), steps @ ..] = trace else { return None };
+    pub(super) fn path(&self, trace: &[PathStep<M::Action>]) -> Option<Path<M::State, M::Action>> {
+        let [PathStep::Start(index), steps @ ..] = trace else { return None };
         let actions = steps.iter().filter_map(|step| match step {
-            Step::Start(_) => None,
-            Step::Take(action) => Some(action),
+            PathStep::Start(_) => None,
+            PathStep::Take(action) => Some(action),
         });
         Path::from_actions(self.model, self.initial[*index].clone(), actions)
     }
 
     /// If the counterexample of an `eventually` property ends in a cycle, returns the number of
     /// model actions before that cycle.
-    pub(super) fn cycle_start(&self, trace: &[Step<M::Action>]) -> Option<usize> {
+    pub(super) fn cycle_start(&self, trace: &[PathStep<M::Action>]) -> Option<usize> {
         self.until?;
         let mut nodes = vec![Node::Root];
         for step in trace {
@@ -132,7 +132,7 @@ where
     M::Action: Clone + PartialEq,
 {
     type State = Node<M::State>;
-    type Action = Step<M::Action>;
+    type Action = PathStep<M::Action>;
 
     fn initial(&self) -> Self::State {
         Node::Root
@@ -175,7 +175,7 @@ where
     /// actions share one constraint: a run must continue while any action is enabled.
     fn duty(&self, _: &Self::State, step: &Self::Action) -> Option<Duty> {
         Some(Duty::Recurring(match (step, self.fairness) {
-            (Step::Take(action), Some(name)) => name(action),
+            (PathStep::Take(action), Some(name)) => name(action),
             _ => 0,
         }))
     }

@@ -66,13 +66,13 @@ pub struct Theorem {
     pub statement: Statement,
     /// Whether the theorem is proved. The proof of a theorem relies on all invariants and checked
     /// axioms. This field is therefore the worst of their outcomes and the theorem's own outcome.
-    pub outcome: Outcome,
+    pub outcome: ProofResult,
 }
 
 /// The result of a proof obligation. The variants are ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Outcome {
+pub enum ProofResult {
     /// The solver has proved the obligation.
     Proved,
     /// The solver ran out of time, or was stopped.
@@ -90,8 +90,8 @@ pub struct Failure {
     /// The name of the obligation, and a description of the claim that was not proved.
     #[serde(flatten)]
     pub statement: Statement,
-    /// Whether the obligation failed or was inconclusive. It is never [`Outcome::Proved`].
-    pub outcome: Outcome,
+    /// Whether the obligation failed or was inconclusive. It is never [`ProofResult::Proved`].
+    pub outcome: ProofResult,
     /// The lines of a smallest counterexample. Only the first three failures have one.
     pub counterexample: Vec<String>,
 }
@@ -143,9 +143,9 @@ impl Model {
         let contradiction = self.contradiction(ask)?;
         let outcomes = in_parallel(&obligations, |obligation| {
             ask(obligation.script()).map(|answer| match answer {
-                Answer::Unsatisfiable => Outcome::Proved,
-                Answer::Satisfiable(_) => Outcome::Failed,
-                Answer::Unknown => Outcome::Inconclusive,
+                Answer::Unsatisfiable => ProofResult::Proved,
+                Answer::Satisfiable(_) => ProofResult::Failed,
+                Answer::Unknown => ProofResult::Inconclusive,
             })
         });
         let outcomes = outcomes.into_iter().collect::<Result<Vec<_>, _>>()?;
@@ -163,18 +163,19 @@ impl Model {
                 Some(_) => lemmas = lemmas.max(Some(outcome)),
                 None => theorems.push(Theorem { statement: statement.clone(), outcome }),
             }
-            if outcome != Outcome::Proved {
-                let shown = failures.iter().filter(|it| it.outcome == Outcome::Failed).count();
-                let counterexample = if outcome == Outcome::Failed && shown < MAX_COUNTEREXAMPLES {
-                    obligation.counterexample(solver, limit).unwrap_or_default()
-                } else {
-                    Vec::new()
-                };
+            if outcome != ProofResult::Proved {
+                let shown = failures.iter().filter(|it| it.outcome == ProofResult::Failed).count();
+                let counterexample =
+                    if outcome == ProofResult::Failed && shown < MAX_COUNTEREXAMPLES {
+                        obligation.counterexample(solver, limit).unwrap_or_default()
+                    } else {
+                        Vec::new()
+                    };
                 failures.push(Failure { statement, outcome, counterexample });
             }
         }
         for theorem in &mut theorems {
-            theorem.outcome = theorem.outcome.max(lemmas.unwrap_or(Outcome::Proved));
+            theorem.outcome = theorem.outcome.max(lemmas.unwrap_or(ProofResult::Proved));
         }
         let guards = self.actions.iter().chain([&self.init]).flat_map(|action| &action.guards);
         let assumed = guards.filter(|guard| guard.is_assumed).map(|guard| &guard.claim);
@@ -201,8 +202,8 @@ impl Model {
         for (name, action) in std::iter::once(("init", &self.init)).chain(actions) {
             let outcome = match ask(self.consistency(action))? {
                 Answer::Satisfiable(_) => continue,
-                Answer::Unsatisfiable => Outcome::Failed,
-                Answer::Unknown => Outcome::Inconclusive,
+                Answer::Unsatisfiable => ProofResult::Failed,
+                Answer::Unknown => ProofResult::Inconclusive,
             };
             let sentence = format!(
                 "The axioms and the guards of `{name}` must not contradict each other, because a \
@@ -218,7 +219,7 @@ impl Model {
     fn miscounted(&self, axiom: &Claim) -> Option<Failure> {
         let [n, r, w] = counting::refutation(self, axiom)?;
         let counterexample = vec![format!("the axiom is false for N={n} R={r} W={w}")];
-        Some(Failure { statement: statement(axiom), outcome: Outcome::Failed, counterexample })
+        Some(Failure { statement: statement(axiom), outcome: ProofResult::Failed, counterexample })
     }
 }
 

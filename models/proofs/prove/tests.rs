@@ -35,7 +35,7 @@ fn installed_solvers_both_prove_all_theorems() {
         for solver in Solver::ALL {
             let proof = model.prove(solver, LIMIT, &|| true).unwrap();
             assert!(proof.is_complete(), "{:#?}", proof.failures);
-            let proved = proof.theorems.iter().filter(|it| it.outcome == Outcome::Proved);
+            let proved = proof.theorems.iter().filter(|it| it.outcome == ProofResult::Proved);
             assert_eq!(proved.count(), theorems);
         }
     }
@@ -135,7 +135,7 @@ fn installed_z3_finds_a_claim_equivalent_to_its_conjuncts() {
 #[ignore = "needs z3"]
 fn installed_z3_proves_nothing_after_a_stop() {
     let proof = Model::dynamo().prove(Solver::Z3, LIMIT, &|| false).unwrap();
-    assert!(proof.theorems.iter().all(|theorem| theorem.outcome == Outcome::Inconclusive));
+    assert!(proof.theorems.iter().all(|theorem| theorem.outcome == ProofResult::Inconclusive));
 }
 
 #[test]

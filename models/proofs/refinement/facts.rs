@@ -2,7 +2,7 @@
 //! one key. Nothing verifies this translation, so a reviewer of the refinement check must read this
 //! file carefully.
 
-use super::Step;
+use super::CoreStep;
 use super::horizons::Horizon;
 use super::state::{Fact, USUAL_FACTS};
 use super::universe::Universe;
@@ -52,7 +52,7 @@ pub(super) enum Side {
     After,
 }
 
-impl<'a> Step<'a> {
+impl<'a> CoreStep<'a> {
     pub(super) fn record(&self, side: Side, name: &RecordKey) -> Option<Record> {
         let written = self.writes.iter().rfind(|(other, _)| side == Side::After && other == name);
         written.map_or_else(|| (self.records)(name), |(_, record)| record.clone())
@@ -187,7 +187,7 @@ pub(super) fn key_of(open: &OpenRequest) -> &Key {
 
 /// Collects the facts of the abstract model that describe one node step, for one key.
 pub(super) struct Facts<'a> {
-    pub(super) step: &'a Step<'a>,
+    pub(super) step: &'a CoreStep<'a>,
     pub(super) key: &'a Key,
     pub(super) universe: &'a mut Universe,
     pub(super) facts: Vec<Fact>,

@@ -4,7 +4,7 @@
 //! therefore reject a correct step, but cannot accept a wrong one, as long as all chosen actions
 //! belong to this node.
 
-use super::Step;
+use super::CoreStep;
 use super::facts::{Facts, Side};
 use super::horizons::Horizons;
 use super::state::{ANY, Fact, Followed, State};
@@ -28,7 +28,7 @@ const OF_VERSIONS: [&str; 4] = ["known", "last", "disk", "forwarding"];
 
 /// Checks that the abstract model allows what `step` does to `key`. The error says why it does not.
 pub(super) fn follow(
-    step: &Step<'_>,
+    step: &CoreStep<'_>,
     path: &[Layouts],
     key: &Key,
     horizons: &Horizons,
@@ -93,7 +93,7 @@ pub(super) fn follow(
 }
 
 struct Follower<'a> {
-    step: &'a Step<'a>,
+    step: &'a CoreStep<'a>,
     key: &'a Key,
     me: Element,
     state: State<Universe>,

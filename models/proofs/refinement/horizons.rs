@@ -7,7 +7,7 @@
 //! the claim true.
 
 use super::facts::Side;
-use super::{Deviation, Observed, Step};
+use super::{CoreStep, Deviation, Observed};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::inspect::Layouts;
 use dynamo_protocol::inspect::{Heading, headings};
@@ -28,12 +28,12 @@ pub(super) struct Horizon {
 /// The horizons before and after a step, for one key.
 pub(super) type Horizons = [Vec<Horizon>; 2];
 
-/// Like `Step::check_from`, for a node whose store keeps horizons. The *horizon* for a refilling
+/// Like `CoreStep::check_from`, for a node whose store keeps horizons. The *horizon* for a refilling
 /// peer is the moment at which the node sent that peer its first page of data.
 /// `is_beyond(store, peer, name)` must say whether the store created the record `name` after the
 /// horizon for `peer`.
 pub fn check_with_horizons<S: Store>(
-    step: &Step<'_>,
+    step: &CoreStep<'_>,
     layouts: Option<Layouts>,
     before_and_after: [Option<&Node<S>>; 2],
     is_beyond: fn(&S, NodeId, &RecordKey) -> bool,
@@ -49,7 +49,7 @@ pub fn check_with_horizons<S: Store>(
     })
 }
 
-impl Step<'_> {
+impl CoreStep<'_> {
     /// Removes the horizons that are out of date, because the node's view, incarnation or refill
     /// status has changed since it fixed them. Also clears `is_new` if the node does not store
     /// `key`, because a page can omit a missing key without a horizon.

@@ -20,7 +20,7 @@
 //! theorems count a lost disk from the moment of the loss. This makes no difference, because a node
 //! takes no step while it is down.
 //!
-//! The model checker builds a [`Step`] itself. The simulator and the audit use a [`Watcher`].
+//! The model checker builds a [`CoreStep`] itself. The simulator and the audit use a [`Watcher`].
 //!
 //! Checking single steps is enough: all steps that pass together form a run of the model. There are
 //! two reasons. First, a message is translated to the same fact for its sender and its receiver.
@@ -54,7 +54,7 @@ use horizons::Horizons;
 use std::fmt;
 
 /// One call of [`Node::handle`].
-pub struct Step<'a> {
+pub struct CoreStep<'a> {
     /// The cluster's settings.
     pub settings: &'a Settings,
     /// The node after the step. Its store is not read.
@@ -78,7 +78,7 @@ pub struct Step<'a> {
 }
 
 pub use facts::request_of;
-pub use watcher::{Observed, Tally, Verdict, Watcher};
+pub use watcher::{Observed, StepVerdict, Tally, Watcher};
 
 /// Describes a step of a real node that the proved abstract model does not allow.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -188,14 +188,14 @@ impl fmt::Display for Deviation {
 
 impl std::error::Error for Deviation {}
 
-impl Step<'_> {
+impl CoreStep<'_> {
     /// Checks that the model of a fixed layout allows this step. Do not call this for a step that
     /// uses a feature listed in [`Outside`].
     pub fn check(&self) -> Result<(), Deviation> {
         self.check_from(None)
     }
 
-    /// Like [`Step::check`], but the layout may change. `before` is the result of [`Node::layouts`]
+    /// Like [`CoreStep::check`], but the layout may change. `before` is the result of [`Node::layouts`]
     /// before the step.
     pub(crate) fn check_from(&self, before: Option<Layouts>) -> Result<(), Deviation> {
         self.check_within(before, &|_| Horizons::default())

@@ -9,7 +9,7 @@
 use super::facts::Side;
 use super::state::{Domain, Fact, Followed, Meaning, State, Tables};
 use super::universe::Sort;
-use super::{Deviation, Step};
+use super::{CoreStep, Deviation};
 use crate::ivy::Element;
 use dynamo_protocol::door::{Delay, Effect, Input, Note, Timer};
 use dynamo_protocol::ids::{Key, NodeId};
@@ -33,10 +33,10 @@ const ME: Element = 0;
 const INPUT: Element = 0;
 
 /// The input of the reaping check: a step, and the node's layouts and votes before that step, which
-/// [`Step`] does not contain.
+/// [`CoreStep`] does not contain.
 #[expect(missing_docs)]
 pub struct Reaping<'a> {
-    pub step: &'a Step<'a>,
+    pub step: &'a CoreStep<'a>,
     pub layouts: Option<&'a Layouts>,
     pub votes: &'a BTreeMap<Key, Vote>,
     /// The nodes for which this node may hold hints. The check looks for such hints in addition to
@@ -47,7 +47,7 @@ pub struct Reaping<'a> {
 /// The nodes of the model: first the node that takes the step, then all other members.
 pub(super) struct Voters(Sort<NodeId>);
 
-impl Step<'_> {
+impl CoreStep<'_> {
     /// Returns the copy of `key` that this step reaps, if any. A copy counts as reaped if reaping
     /// is on, and the step removes the copy although the node remains an owner of the key.
     pub(super) fn reaped(&self, before: Option<&Layouts>, key: &Key) -> Option<Object> {

@@ -5,7 +5,7 @@
 //! sloppy quorums need not intersect. But they do intersect as long as no fallback answers, and
 //! users rely on that.
 
-use super::Step;
+use super::CoreStep;
 use super::facts::Side;
 use super::state::Followed;
 use dynamo_protocol::door::{Effect, Input};
@@ -30,7 +30,7 @@ struct Stage<'a> {
     open: Option<&'a OpenRequest>,
 }
 
-impl Step<'_> {
+impl CoreStep<'_> {
     /// Checks each sloppy request on `key` that this step answers with success. The request must
     /// have enough answers from replicas in at least one of the views in `path`.
     pub(super) fn count_sloppy_quorums(&self, path: &[Layouts], key: &Key) -> Followed {

@@ -4,7 +4,7 @@
 use super::facts::key_of;
 use super::horizons::Creations;
 use super::reaping::Reaping;
-use super::{Deviation, Outside, Step, request_of};
+use super::{CoreStep, Deviation, Outside, request_of};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Effect, Effects, Input, Note, Timer};
 use dynamo_protocol::ids::{Key, NodeId};
@@ -50,7 +50,7 @@ pub struct Observed<'a> {
 
 /// The result of the check of one step.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum StepVerdict {
     /// The model allows the step.
     Follows,
     /// The step was not checked, because it uses a feature that the model does not describe.
@@ -94,11 +94,11 @@ impl Watcher {
     }
 
     /// Checks the step that the node has just taken.
-    pub fn after(&mut self, config: &Config, node: &Node, observed: &Observed<'_>) -> Verdict {
+    pub fn after(&mut self, config: &Config, node: &Node, observed: &Observed<'_>) -> StepVerdict {
         self.creations.after(node, observed);
         let outside = outside(config, observed);
         if let Some(outside) = outside.filter(|_| !config.settings().reap) {
-            return Verdict::Outside(outside);
+            return StepVerdict::Outside(outside);
         }
         let Observed { input, effects, records, writes, buffered } = *observed;
         let mut ids = BTreeSet::from_iter(effects.0.iter().filter_map(|effect| match effect {
@@ -115,7 +115,8 @@ impl Watcher {
         self.memory.requests.retain(|(id, _)| ids.contains(id));
         let (settings, after) = (config.settings(), node.progress(ids));
         let (memory, keys) = ([&self.memory, &after], &[][..]);
-        let step = Step { settings, node, input, effects, memory, records, writes, buffered, keys };
+        let step =
+            CoreStep { settings, node, input, effects, memory, records, writes, buffered, keys };
         let Watcher { layouts, votes, homes, recent, .. } = &*self;
         let reaping = Reaping { step: &step, layouts: layouts.as_ref(), votes, homes };
         // A request with a consistency level below R or W is skipped only while the cluster has its
@@ -124,16 +125,16 @@ impl Watcher {
         let verdict = if settings.reap
             && let Err(deviation) = reaping.check()
         {
-            Verdict::Deviates(deviation)
+            StepVerdict::Deviates(deviation)
         } else if let Some(outside) =
             outside.or(weak_level(settings, input, memory).filter(is_fixed))
         {
-            Verdict::Outside(outside)
+            StepVerdict::Outside(outside)
         } else {
             let keys = if affects_all_keys(&step) { recent } else { keys };
-            let checked = Step { keys, ..step }
+            let checked = CoreStep { keys, ..step }
                 .check_within(layouts.clone(), &|key| self.creations.horizons(key));
-            checked.map_or_else(Verdict::Deviates, |()| Verdict::Follows)
+            checked.map_or_else(StepVerdict::Deviates, |()| StepVerdict::Follows)
         };
         self.remember(writes);
         verdict
@@ -185,7 +186,7 @@ pub(super) fn weak_level(
     }))
 }
 
-fn affects_all_keys(step: &Step<'_>) -> bool {
+fn affects_all_keys(step: &CoreStep<'_>) -> bool {
     let is_page = |it: &Message| matches!(it, Message::SameLayout(SameLayout::RefillPage { .. }));
     let is_done =
         |it: &Message| matches!(it, Message::AnyLayout(AnyLayout::Gossip { done: true, .. }));
@@ -220,11 +221,11 @@ impl<D> Default for Tally<D> {
 impl<D: Ord> Tally<D> {
     /// Counts the verdict of one step. If the model forbids the step, calls `describe` to build its
     /// description.
-    pub fn count(&mut self, verdict: Verdict, describe: impl FnOnce(Deviation) -> D) {
+    pub fn count(&mut self, verdict: StepVerdict, describe: impl FnOnce(Deviation) -> D) {
         match verdict {
-            Verdict::Follows => self.followed += 1,
-            Verdict::Outside(why) => *self.outside.entry(why.to_string()).or_default() += 1,
-            Verdict::Deviates(deviation) => {
+            StepVerdict::Follows => self.followed += 1,
+            StepVerdict::Outside(why) => *self.outside.entry(why.to_string()).or_default() += 1,
+            StepVerdict::Deviates(deviation) => {
                 self.deviated += 1;
                 self.keep_first(Some(describe(deviation)));
             }

@@ -46,7 +46,7 @@
 use super::Node;
 use super::base::{Base, Evidence, Flag, Rings, Trust};
 use super::start::began_with_lost_disk;
-use super::unfinished::Unfinished;
+use super::work::Unfinished;
 use crate::door::{Delay, Effect, Effects, Ignored, Input, Note, Start, Timer};
 use crate::ids::{ClientId, NodeId};
 use crate::message::{AnyLayout, Message};

@@ -28,7 +28,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum Step {
+pub enum Instruction {
     /// Receive the next message from the socket, and pass it to the core with this timestamp and
     /// epoch.
     Receive(Ambient),
@@ -69,9 +69,9 @@ impl Stepped {
 
     /// Runs one step. The node commits and sends exactly as in an iteration of its normal event
     /// loop.
-    pub fn take(&mut self, step: Step) -> Result<()> {
+    pub fn take(&mut self, step: Instruction) -> Result<()> {
         match step {
-            Step::Receive(ambient) => {
+            Instruction::Receive(ambient) => {
                 // `ambient` stays set after this step, because the server takes a set `ambient` to
                 // mean that it replays a trace. Outside a replay, the server pings a peer for its
                 // alias (a second id, to which puts are addressed) before it forwards a put. The
@@ -85,7 +85,7 @@ impl Stepped {
                     self.receive()?;
                 }
             }
-            Step::Handle(input) => {
+            Instruction::Handle(input) => {
                 if let Input::Timer(timer) = input
                     && !self.0.server.stop_timer(timer)
                 {
@@ -96,10 +96,10 @@ impl Stepped {
                     Ok(())
                 })?;
             }
-            Step::Flush => self
+            Instruction::Flush => self
                 .0
                 .iterate_without_timers(|udp| Ok(udp.server.node_mut().store_mut().flush()?))?,
-            Step::Reserve(mib) => self.0.iterate_without_timers(|udp| {
+            Instruction::Reserve(mib) => self.0.iterate_without_timers(|udp| {
                 udp.server.node_mut().store_mut().reserve(mib);
                 Ok(())
             })?,

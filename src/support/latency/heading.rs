@@ -199,9 +199,9 @@ pub(super) fn words(heading: &str) -> Vec<String> {
     let spaced = NAMES.iter().chain(&["time"]).fold(spaced, |text, name| {
         if text.contains(&format!("{name}s")) && !text.contains(&format!("{name}sec")) {
             // Do not split a plural such as `delays`: the `s` would be read as the unit seconds.
-text
-} else {
-text.replace(name, &format!(" {name} "))
+            text
+        } else {
+            text.replace(name, &format!(" {name} "))
         }
     });
     spaced

@@ -64,7 +64,7 @@ impl Options {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Report {
+pub struct Measurement {
     /// One result for each delay in `Options::t`, in the same order.
     pub probes: Vec<Probe>,
     /// Latency of puts as clients see it, in milliseconds.
@@ -101,7 +101,7 @@ pub fn run(
     latency: Latency,
     options: &Options,
     goes_on: &(dyn Fn(u64) -> bool + Sync),
-) -> Result<Report> {
+) -> Result<Measurement> {
     options.check()?;
     let folder = tempfile::tempdir().context("cannot make a folder for the data")?;
     let nodes = start(binary, latency, options, folder.path())?;
@@ -109,7 +109,7 @@ pub fn run(
     let clients = clients.collect::<Result<Vec<_>>>()?;
     let begun = AtomicU64::new(0);
     let probes = vec![Probe::default(); options.t.len()];
-    let report = Mutex::new(Report { probes, ..Report::default() });
+    let report = Mutex::new(Measurement { probes, ..Measurement::default() });
     let work = |mut clients: Vec<Client>| {
         be_punctual();
         loop {
@@ -209,7 +209,7 @@ fn owner(clients: &mut [Client]) -> &mut Client {
     &mut clients[node]
 }
 
-impl Report {
+impl Measurement {
     fn add(&mut self, time: usize, sample: Option<Sample>) {
         let Some(Sample { put, waited, get, ping, is_fresh }) = sample else {
             self.failed += 1;

@@ -139,14 +139,10 @@ impl ClusterModel {
     fn with_down(&self, state: &State, down: Down) -> State {
         let is_down = |node: NodeId| down >> node.0 & 1 == 1;
         let host = |(node, host): (u64, &Hashed<Host>)| {
-            if is_down(NodeId(node)) {
-                match self.handled(host, &Event::LoseDisk) {
-                    Some(lost) => lost.host.clone(),
-                    None => unreachable!("every host can lose its disk"),
-                }
-            } else {
-                host.clone()
+            if !is_down(NodeId(node)) {
+                return host.clone();
             }
+            self.handled(host, &Event::LoseDisk).expect("every host can lose its disk").host.clone()
         };
         let epoch = |(node, &epoch)| if is_down(NodeId(node)) { 0 } else { epoch };
         // Clear the history, but keep the number of puts. The model uses that number as the time on
@@ -193,11 +189,8 @@ impl ClusterModel {
         let is_down = move |node: NodeId| down >> node.0 & 1 == 1;
         let arriving = state.network.iter().filter(move |hashed| !is_down(hashed.to));
         arriving.map(move |hashed| {
-            if is_down(hashed.from) && !hashed.orphan {
-                self.memo.orphaned(hashed)
-            } else {
-                hashed.clone()
-            }
+            let loses_sender = is_down(hashed.from) && !hashed.orphan;
+            if loses_sender { self.memo.orphaned(hashed) } else { hashed.clone() }
         })
     }
 

@@ -1,8 +1,8 @@
 //! Replaces the model's node ids in a fact with the user's node numbers, before the fact is
 //! formatted as a sentence or as JSON.
 
+use super::facts::FaultFact;
 use super::facts::{Fact, Failure, Lack, Leftover};
-use super::faults::FaultFact;
 use super::violation::Violation;
 use crate::state::Numbering;
 use dynamo_protocol::ids::NodeId;

@@ -10,7 +10,7 @@
 use super::line::ME;
 use super::{says_done, start_alike};
 use crate::ivy::Element;
-use crate::refinement::Step;
+use crate::refinement::CoreStep;
 use crate::refinement::state::{Domain, Fact, Followed, Meaning, State, Tables};
 use crate::refinement::universe::Sort;
 use dynamo_protocol::door::Input;
@@ -40,7 +40,7 @@ pub(in crate::refinement) struct Version {
     plans: Sort<LayoutHash>,
 }
 
-pub(in crate::refinement) fn follow(step: &Step<'_>, path: &[Layouts]) -> Followed {
+pub(in crate::refinement) fn follow(step: &CoreStep<'_>, path: &[Layouts]) -> Followed {
     for (_, message) in step.sent() {
         let digest = match message {
             Message::AnyLayout(AnyLayout::Gossip { digest, .. }) => *digest,
@@ -67,7 +67,12 @@ pub(in crate::refinement) fn follow(step: &Step<'_>, path: &[Layouts]) -> Follow
 
 /// Takes the model's actions that lead the node from the membership `before` to the membership
 /// `after`. `said` contains the nodes that have reported that they finished the stage of `before`.
-fn change(step: &Step<'_>, before: &Layouts, after: &Layouts, said: &BTreeSet<NodeId>) -> Followed {
+fn change(
+    step: &CoreStep<'_>,
+    before: &Layouts,
+    after: &Layouts,
+    said: &BTreeSet<NodeId>,
+) -> Followed {
     let (old, new) = (&*before.membership, &*after.membership);
     let theirs = step.news().filter(|it| start_alike(it, new));
     let mut state = instance(step, before);
@@ -102,7 +107,7 @@ fn change(step: &Step<'_>, before: &Layouts, after: &Layouts, said: &BTreeSet<No
     state.expect(&Fact::new("contested", &[ME]).is(new.is_contested()))
 }
 
-fn instance(step: &Step<'_>, Layouts { membership, down, .. }: &Layouts) -> State<Version> {
+fn instance(step: &CoreStep<'_>, Layouts { membership, down, .. }: &Layouts) -> State<Version> {
     let (me, all) = (step.node.id(), || membership.members().map(|member| member.id));
     let version = Version {
         nodes: Sort([me].into_iter().chain(all().filter(|it| *it != me)).collect()),
@@ -116,7 +121,7 @@ fn instance(step: &Step<'_>, Layouts { membership, down, .. }: &Layouts) -> Stat
 /// Takes the model's actions that bring the node to `plan` and `stage`, and fails if the model does
 /// not allow them. `is_heard` is true if a peer has announced this plan and stage in the step.
 fn reach(
-    step: &Step<'_>,
+    step: &CoreStep<'_>,
     state: &mut State<Version>,
     [plan, stage]: [Element; 2],
     is_heard: bool,

@@ -8,7 +8,7 @@
 use super::line::{Line, ME, View};
 use super::{says_done, start_alike};
 use crate::ivy::Element;
-use crate::refinement::Step;
+use crate::refinement::CoreStep;
 use crate::refinement::facts::{Side, key_of};
 use crate::refinement::horizons::Horizons;
 use crate::refinement::state::{Fact, USUAL_FACTS};
@@ -50,7 +50,7 @@ use Writes::{All, In, NotIn, Only};
 pub(super) type Conditional = (Models, Writes, Fact);
 
 pub(super) struct Facts<'a> {
-    step: &'a Step<'a>,
+    step: &'a CoreStep<'a>,
     path: &'a [Layouts],
     key: &'a Key,
     horizons: &'a Horizons,
@@ -63,7 +63,7 @@ pub(super) struct Facts<'a> {
 
 impl<'a> Facts<'a> {
     pub(super) fn new(
-        step: &'a Step<'a>,
+        step: &'a CoreStep<'a>,
         path: &'a [Layouts],
         key: &'a Key,
         horizons: &'a Horizons,

@@ -12,7 +12,7 @@
 use super::facts::{Conditional, Facts, Models, Writes};
 use super::line::{CHANGES, HANDOVER, Line, ME, View};
 use crate::ivy::Element;
-use crate::refinement::Step;
+use crate::refinement::CoreStep;
 use crate::refinement::facts::Side;
 use crate::refinement::horizons::Horizons;
 use crate::refinement::state::{ANY, Fact, Followed, State};
@@ -26,7 +26,7 @@ use std::collections::BTreeSet;
 /// Checks that both models allow what `step` does to each write of `key`. An error contains the
 /// name of the model that rejects the step, and the reason.
 pub(in crate::refinement) fn follow(
-    step: &Step<'_>,
+    step: &CoreStep<'_>,
     path: &[Layouts],
     key: &Key,
     horizons: &Horizons,
@@ -107,7 +107,7 @@ fn order(claim: &Fact) -> u8 {
     }
 }
 
-impl Step<'_> {
+impl CoreStep<'_> {
     fn loses_disk(&self) -> bool {
         let is_new =
             matches!(self.input, Input::Start(Start::Amnesia { .. } | Start::Restored { .. }));
@@ -138,7 +138,7 @@ impl Step<'_> {
 }
 
 struct Follower<'a> {
-    step: &'a Step<'a>,
+    step: &'a CoreStep<'a>,
     path: &'a [Layouts],
     model: Models,
     state: State<Line>,

@@ -16,13 +16,13 @@ pub(super) mod follow;
 pub(super) mod line;
 mod premises;
 
-use super::Step;
+use super::CoreStep;
 use dynamo_protocol::door::Input;
 use dynamo_protocol::inspect::Layouts;
 use dynamo_protocol::membership::{Command, Membership};
 use dynamo_protocol::message::{AnyLayout, Message};
 
-impl Step<'_> {
+impl CoreStep<'_> {
     /// Returns the memberships that the node has during this step, in order. The first is `before`,
     /// and the last is always `after`. A membership in between cannot be observed, so it is
     /// reconstructed from the input. The models' guards then check that reconstruction.

@@ -5,7 +5,7 @@
 //! own memory. Without the checks in this file, a node could change one of them wrongly, and the
 //! refinement check would not notice.
 
-use crate::refinement::Step;
+use crate::refinement::CoreStep;
 use crate::refinement::facts::Side;
 use dynamo_protocol::config::Quorum;
 use dynamo_protocol::door::Input;
@@ -16,7 +16,7 @@ use dynamo_protocol::message::{AnyLayout, Message};
 use dynamo_protocol::ring::Ring;
 use dynamo_protocol::store::{Missing, Record, RecordKey};
 
-impl Step<'_> {
+impl CoreStep<'_> {
     /// Returns a description of the first assumption of the models that this step breaks, if any.
     /// `path` lists the layouts that the node passes through during the step.
     pub(super) fn broken_premise(&self, path: &[Layouts], key: &Key) -> Option<&'static str> {

@@ -24,7 +24,7 @@ pub(crate) use rings::Rings;
 pub use rings::suffice;
 pub(crate) use transition::{Course, Transition};
 
-use super::unfinished::Unfinished;
+use super::work::Unfinished;
 use crate::config::{Config, DurabilityMode};
 use crate::door::{Delay, Effect, Effects, Ignored, Note, Timer};
 use crate::ids::{Key, NodeId, RequestId};

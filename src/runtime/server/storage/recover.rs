@@ -104,11 +104,11 @@ impl<F: Files> Log<F> {
             survey.has_gap |= !is_whole;
             log.gaps.has_unreadable_page |= !is_whole;
             let durable = if Some(number) == last_file {
-durable_in(&rest, answered, synced)
-} else {
+                durable_in(&rest, answered, synced)
+            } else {
                 // This is not the last file, so all its commits were durable: the log syncs a file
                 // before it starts the next file.
-u64::MAX
+                u64::MAX
             };
             let loaded = log.load((intact, &rest), durable, &mut survey);
             log.end = (intact + loaded) as u64;

@@ -7,8 +7,8 @@
 
 use crate::journal::format::encode;
 use crate::journal::known::{LEAST, RecordCache};
-use crate::journal::replay::Step;
-use crate::journal::run::Event;
+use crate::journal::replay::JournalStep;
+use crate::journal::run::JournalEvent;
 use dynamo_protocol::door::{Effect, Input, Start};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::View;
@@ -36,12 +36,12 @@ struct Node<R> {
     id: NodeId,
     run: R,
     /// The next event in this node's run; `None` at the end.
-    head: Option<Event>,
+    head: Option<JournalEvent>,
     /// The hash and the sender of the message that the next step receives.
     awaits: Option<(u64, NodeId)>,
 }
 
-impl<R: Iterator<Item = Event>> Joined<R> {
+impl<R: Iterator<Item = JournalEvent>> Joined<R> {
     /// Joins the replayed `runs` of several nodes. A node may receive messages from a sender that
     /// is not in `runs`. Such a step does not wait for a matching send.
     pub fn new(runs: impl IntoIterator<Item = (NodeId, R)>) -> Joined<R> {
@@ -72,7 +72,7 @@ impl<R: Iterator<Item = Event>> Joined<R> {
         self.sent.get(&hash).is_none() && self.nodes.iter().any(may_send)
     }
 
-    fn note_sent(&mut self, from: NodeId, step: &Step) {
+    fn note_sent(&mut self, from: NodeId, step: &JournalStep) {
         for effect in &step.effects.0 {
             if let Effect::Send { to, view, message } = effect {
                 self.sent.set(hash(from, *to, view, message), 0, ());
@@ -81,14 +81,15 @@ impl<R: Iterator<Item = Event>> Joined<R> {
     }
 }
 
-impl<R: Iterator<Item = Event>> Node<R> {
+impl<R: Iterator<Item = JournalEvent>> Node<R> {
     /// Removes and returns the node's next event, and loads the following event into `head`.
-    fn advance(&mut self) -> Option<Event> {
+    fn advance(&mut self) -> Option<JournalEvent> {
         let event = std::mem::replace(&mut self.head, self.run.next());
         self.awaits = match &self.head {
-            Some(Event::Step(Step { input: Input::Peer { from, view, message, .. }, .. }))
-                if !may_be_from_the_server(message) =>
-            {
+            Some(JournalEvent::Step(JournalStep {
+                input: Input::Peer { from, view, message, .. },
+                ..
+            })) if !may_be_from_the_server(message) => {
                 Some((hash(*from, self.id, view, message), *from))
             }
             _ => None,
@@ -98,7 +99,8 @@ impl<R: Iterator<Item = Event>> Node<R> {
 
     /// Whether the node's next event is a restart of its process.
     fn starts_again(&self) -> bool {
-        let Some(Event::Step(Step { input: Input::Start(start), .. })) = &self.head else {
+        let Some(JournalEvent::Step(JournalStep { input: Input::Start(start), .. })) = &self.head
+        else {
             return false;
         };
         !matches!(start, Start::Bootstrap { .. })
@@ -106,16 +108,16 @@ impl<R: Iterator<Item = Event>> Node<R> {
 
     fn time_us(&self) -> u64 {
         match &self.head {
-            Some(Event::Step(step)) => step.time_us,
+            Some(JournalEvent::Step(step)) => step.time_us,
             _ => 0,
         }
     }
 }
 
-impl<R: Iterator<Item = Event>> Iterator for Joined<R> {
-    type Item = (usize, Event);
+impl<R: Iterator<Item = JournalEvent>> Iterator for Joined<R> {
+    type Item = (usize, JournalEvent);
 
-    fn next(&mut self) -> Option<(usize, Event)> {
+    fn next(&mut self) -> Option<(usize, JournalEvent)> {
         let left = self.nodes.iter().enumerate().filter(|(_, node)| node.head.is_some());
         // Pick the node with the earliest timestamp among those whose next step does not wait for a
         // message. If all nodes wait, a sending step is missing from the journals, so pick the
@@ -127,7 +129,7 @@ impl<R: Iterator<Item = Event>> Iterator for Joined<R> {
             Unrecorded { sender, has_ended }
         });
         let event = self.nodes[at].advance()?;
-        if let Event::Step(step) = &event {
+        if let JournalEvent::Step(step) = &event {
             self.note_sent(self.nodes[at].id, step);
         }
         Some((at, event))
@@ -178,7 +180,7 @@ mod tests {
 
     /// Builds a step that receives the message `hears` and sends the message `tells`, if given.
     /// Each is a pair of the peer's id and a message number.
-    fn step(time_us: u64, hears: Option<(u64, u64)>, tells: Option<(u64, u64)>) -> Event {
+    fn step(time_us: u64, hears: Option<(u64, u64)>, tells: Option<(u64, u64)>) -> JournalEvent {
         let input = hears.map_or(Input::Timer(Timer::Settle), |(from, sequence)| {
             let ((view, message), ambient) = (message(sequence), Ambient::default());
             Input::Peer { from: NodeId(from), view, message, ambient }
@@ -188,10 +190,10 @@ mod tests {
             Effect::Send { to: NodeId(to), view, message }
         });
         let effects = Effects(effects.into_iter().collect());
-        Event::Step(Step { number: 0, time_us, input, effects, writes: Vec::new() })
+        JournalEvent::Step(JournalStep { number: 0, time_us, input, effects, writes: Vec::new() })
     }
 
-    fn order(runs: Vec<(u64, Vec<Event>)>) -> Vec<usize> {
+    fn order(runs: Vec<(u64, Vec<JournalEvent>)>) -> Vec<usize> {
         let runs = runs.into_iter().map(|(id, run)| (NodeId(id), run.into_iter()));
         Joined::new(runs).map(|(at, _)| at).collect()
     }
@@ -212,8 +214,8 @@ mod tests {
     fn a_message_that_was_lost_with_its_process_holds_nobody_up() {
         let start = Start::Restart { latest: ClientId(0) };
         let (input, effects) = (Input::Start(start), Effects::default());
-        let start = Step { number: 1, time_us: 9, input, effects, writes: Vec::new() };
-        let zero = vec![step(1, None, None), Event::Step(start)];
+        let start = JournalStep { number: 1, time_us: 9, input, effects, writes: Vec::new() };
+        let zero = vec![step(1, None, None), JournalEvent::Step(start)];
         let one = vec![step(3, Some((0, 7)), None), step(4, None, None)];
         assert_eq!(order(vec![(0, zero), (1, one)]), [0, 1, 1, 0]);
     }
@@ -225,9 +227,9 @@ mod tests {
             let message = AnyLayout::Gossip { digest: view.layout, done, asks }.into();
             let input = Input::Peer { from: NodeId(0), view, message, ambient };
             let effects = Effects::default();
-            let hears = Step { number: 0, time_us: 2, input, effects, writes: Vec::new() };
+            let hears = JournalStep { number: 0, time_us: 2, input, effects, writes: Vec::new() };
             let zero = vec![step(1, None, None), step(3, None, None)];
-            order(vec![(0, zero), (1, vec![Event::Step(hears)])])
+            order(vec![(0, zero), (1, vec![JournalEvent::Step(hears)])])
         };
         assert_eq!(order_with(false, false), [0, 1, 0]);
         // Only the protocol core sends gossip with `done` or `asks` set. So the join looks for the

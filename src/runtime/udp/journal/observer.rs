@@ -9,7 +9,7 @@ use dynamo_protocol::store::{Record, RecordKey};
 
 /// One input, with the effects and writes that the core produces for it.
 #[derive(Debug)]
-pub struct Step {
+pub struct JournalStep {
     /// The input's sequence number. The first input after the node's process starts has number 1.
     pub number: u64,
     /// When the event-loop iteration that handled the input ended, in microseconds since 1970.
@@ -28,7 +28,7 @@ pub struct Replayed<'a> {
     /// The node after the step. Do not read from its store, because each read consumes an entry of
     /// the journal.
     pub node: &'a Node,
-    pub step: &'a Step,
+    pub step: &'a JournalStep,
     /// Returns the content of a record before the step. A record that the step did not read may be
     /// reported as absent, if the replay has not cached it. That is safe, because the step does not
     /// depend on such a record.

@@ -2,7 +2,7 @@
 //! the journal.
 
 pub use crate::journal::answers::Mismatch;
-pub use crate::journal::observer::Step;
+pub use crate::journal::observer::JournalStep;
 
 use crate::journal::answers::{Content, RecordedStore};
 use crate::journal::format::{Checkpoint, Header, TURN_BYTES};
@@ -24,7 +24,7 @@ pub struct Difference {
     /// How the node and the core differ.
     pub what: Mismatch,
     /// The step, with the effects and writes of the re-executed core.
-    pub step: Step,
+    pub step: JournalStep,
     /// The node's unfinished requests: first the list before the step, then the list after it.
     pub pending: [Vec<RequestId>; 2],
     /// The records that the step has read from the store.
@@ -104,7 +104,10 @@ impl Replay {
     ///
     /// # Errors
     /// The step does not match the journal. Later steps cannot be checked.
-    pub fn step(&mut self, observer: &mut dyn Observer) -> Result<Option<Step>, Box<Difference>> {
+    pub fn step(
+        &mut self,
+        observer: &mut dyn Observer,
+    ) -> Result<Option<JournalStep>, Box<Difference>> {
         let tape = self.node.store_mut().tape();
         if tape.is_at_end() {
             return Ok(None);
@@ -131,7 +134,8 @@ impl Replay {
         self.inputs += 1;
         let tape = self.node.store_mut().tape();
         let writes = std::mem::take(&mut tape.writes);
-        let step = Step { number: self.inputs, time_us: self.time_us, input, effects, writes };
+        let step =
+            JournalStep { number: self.inputs, time_us: self.time_us, input, effects, writes };
         let Some(what) = what else {
             let (buffered, node) = (&std::mem::take(&mut tape.buffered), &self.node);
             let records = &|name: &RecordKey| node.store().before(name);

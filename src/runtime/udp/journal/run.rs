@@ -2,16 +2,16 @@
 
 use crate::journal::format::{CORE, Header};
 use crate::journal::observer::Observer;
-use crate::journal::replay::{Difference, Replay, Step};
+use crate::journal::replay::{Difference, JournalStep, Replay};
 use crate::journal::segment::{Segment, SkipReason};
 use std::io::{self, Read};
 
 /// One result of replaying a journal: a matching step, a skipped part, or a differing step.
 #[expect(clippy::large_enum_variant, reason = "nearly every event is a step")]
 #[derive(Debug)]
-pub enum Event {
+pub enum JournalEvent {
     /// A step in which the re-executed core matches the recorded node.
-    Step(Step),
+    Step(JournalStep),
     /// A part of the journal cannot be checked, or a comparison was skipped. The re-execution
     /// continues after it.
     Skipped(Skipped),
@@ -66,31 +66,31 @@ impl<R: Read, I: Iterator<Item = (String, io::Result<R>)>> Run<I, R> {
     }
 
     /// The event for a step that does not match the journal.
-    fn differs(&mut self, difference: Box<Difference>) -> Event {
+    fn differs(&mut self, difference: Box<Difference>) -> JournalEvent {
         match self.present.take() {
             Some((segment, Segment { header: Header { core, .. }, .. })) if core != CORE => {
                 self.replay = None;
-                Event::Skipped(Skipped { segment, why: SkipReason::OtherCore(core) })
+                JournalEvent::Skipped(Skipped { segment, why: SkipReason::OtherCore(core) })
             }
             _ => {
                 self.is_over = true;
-                Event::Differs(difference)
+                JournalEvent::Differs(difference)
             }
         }
     }
 
     /// The next event. `observer` sees each step that matches the journal.
-    pub fn next_observed(&mut self, observer: &mut dyn Observer) -> Option<Event> {
+    pub fn next_observed(&mut self, observer: &mut dyn Observer) -> Option<JournalEvent> {
         while !self.is_over {
             let (Some((name, segment)), Some(replay)) = (&mut self.present, &mut self.replay)
             else {
                 match self.enter()? {
                     Ok(()) => continue,
-                    Err(skipped) => return Some(Event::Skipped(skipped)),
+                    Err(skipped) => return Some(JournalEvent::Skipped(skipped)),
                 }
             };
             match replay.step(observer) {
-                Ok(Some(step)) => return Some(Event::Step(step)),
+                Ok(Some(step)) => return Some(JournalEvent::Step(step)),
                 Ok(None) => {}
                 Err(difference) => return Some(self.differs(difference)),
             }
@@ -100,7 +100,7 @@ impl<R: Read, I: Iterator<Item = (String, io::Result<R>)>> Run<I, R> {
                 Err(why) => {
                     let segment = std::mem::take(name);
                     self.present = None;
-                    return Some(Event::Skipped(Skipped { segment, why }));
+                    return Some(JournalEvent::Skipped(Skipped { segment, why }));
                 }
             }
         }
@@ -109,9 +109,9 @@ impl<R: Read, I: Iterator<Item = (String, io::Result<R>)>> Run<I, R> {
 }
 
 impl<R: Read, I: Iterator<Item = (String, io::Result<R>)>> Iterator for Run<I, R> {
-    type Item = Event;
+    type Item = JournalEvent;
 
-    fn next(&mut self) -> Option<Event> {
+    fn next(&mut self) -> Option<JournalEvent> {
         self.next_observed(&mut ())
     }
 }

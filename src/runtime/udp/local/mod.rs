@@ -151,7 +151,7 @@ impl Default for Plan {
 }
 
 #[derive(Debug)]
-pub enum Event {
+pub enum LaunchEvent {
     /// A node printed a line. Holds the node's name and the line.
     Line(String, String),
     /// A node's process exited. Holds the node's name and its exit status.
@@ -179,7 +179,7 @@ impl LocalCluster {
         binary: &Path,
         plan: &Plan,
         folder: &Path,
-        events: &Sender<Event>,
+        events: &Sender<LaunchEvent>,
     ) -> Result<LocalCluster> {
         LocalCluster::start_with(binary, plan, folder, &[], events)
     }
@@ -191,7 +191,7 @@ impl LocalCluster {
         binary: &Path,
         plan: &Plan,
         folder: &Path,
-        events: &Sender<Event>,
+        events: &Sender<LaunchEvent>,
     ) -> Result<LocalCluster> {
         LocalCluster::start_with(binary, plan, folder, &["--restored"], events)
     }
@@ -204,7 +204,7 @@ impl LocalCluster {
         plan: &Plan,
         folder: &Path,
         flags: &[&str],
-        events: &Sender<Event>,
+        events: &Sender<LaunchEvent>,
     ) -> Result<LocalCluster> {
         let configs = plan.configs(folder)?;
         let addresses = plan.addresses()?;
@@ -224,7 +224,7 @@ impl LocalCluster {
                     "warning: [cluster] in {} is edited, so the flags and the promises below may not apply",
                     file.display()
                 );
-                let _ = events.send(Event::Line(config.name().into(), line));
+                let _ = events.send(LaunchEvent::Line(config.name().into(), line));
             }
             // Bootstrap only the nodes that have no store. Some may have one already, if the
             // cluster's first start was interrupted.
@@ -351,7 +351,7 @@ fn spawn(
     config: &Path,
     flags: &[&str],
     name: &str,
-    events: &Sender<Event>,
+    events: &Sender<LaunchEvent>,
 ) -> Result<(ChildStdin, u32)> {
     let mut process = NodeProcess::start(binary, config, flags, Stdio::piped())?;
     let (input, output) = (process.child.stdin.take(), process.child.stderr.take());
@@ -361,10 +361,10 @@ fn spawn(
         // Ignore send errors: the receiver may be gone.
         let lines = output.map(BufReader::new).into_iter().flat_map(BufRead::lines);
         for line in lines.map_while(Result::ok) {
-            let _ = events.send(Event::Line(name.clone(), line));
+            let _ = events.send(LaunchEvent::Line(name.clone(), line));
         }
         if let Ok(status) = process.child.wait() {
-            let _ = events.send(Event::Ended(name, status));
+            let _ = events.send(LaunchEvent::Ended(name, status));
         }
     });
     Ok((input.context("a child without an input")?, id))

@@ -13,7 +13,7 @@ use dynamo_protocol::versions::{Epoch, Incarnation, Stamp};
 use dynamo_udp::journal::files::Files;
 use dynamo_udp::journal::format::{Header, MAGIC};
 use dynamo_udp::journal::recorder::{self, Recorder};
-use dynamo_udp::journal::run::{Event, Run};
+use dynamo_udp::journal::run::{JournalEvent, Run};
 use dynamo_udp::journal::segment::SkipReason;
 use std::fs;
 use std::path::Path;
@@ -85,7 +85,7 @@ const BOOTSTRAP: Start = Start::Bootstrap { incarnation: Incarnation(1) };
 const RESTART: Start = Start::Restart { latest: ClientId(0) };
 
 /// Re-executes all segments in `folder`.
-fn events(folder: &Path) -> Vec<Event> {
+fn events(folder: &Path) -> Vec<JournalEvent> {
     let mut files: Vec<_> = fs::read_dir(folder).unwrap().map(|it| it.unwrap().path()).collect();
     files.sort();
     let read = |path: &std::path::PathBuf| Ok(std::io::Cursor::new(fs::read(path).unwrap()));
@@ -96,7 +96,7 @@ fn events(folder: &Path) -> Vec<Event> {
 /// anything or finds a difference.
 fn effects(folder: &Path) -> Vec<Effects> {
     let effects = |event| match event {
-        Event::Step(step) => step.effects,
+        JournalEvent::Step(step) => step.effects,
         other => panic!("{other:?}"),
     };
     events(folder).into_iter().map(effects).collect()
@@ -127,7 +127,9 @@ fn a_record_that_a_restart_has_lost_is_found() {
     host.end();
     disk.seen.remove(&RecordKey::Object(Key(vec![3])));
     Host::start(folder.path(), (disk, commits), RESTART).work(20);
-    let Some(Event::Differs(difference)) = events(folder.path()).pop() else { panic!("conforms") };
+    let Some(JournalEvent::Differs(difference)) = events(folder.path()).pop() else {
+        panic!("conforms")
+    };
     assert!(format!("{:?}", difference.what).contains("Object"), "{:?}", difference.what);
     // The replay finds the missing record at the put of key 3. That put is input 6 of the restarted
     // node, after the start, two puts and two gets.
@@ -148,7 +150,7 @@ fn no_damage_is_taken_for_a_difference() {
             // which is slow.
             fs::remove_file(&file).and_then(|()| fs::write(&file, bytes)).unwrap();
             let events = events(folder.path());
-            let is_fine = |event: &Event| !matches!(event, Event::Differs(_));
+            let is_fine = |event: &JournalEvent| !matches!(event, JournalEvent::Differs(_));
             assert!(events.iter().all(is_fine), "byte {at}: {:?}", events.last());
         }
     }
@@ -172,6 +174,8 @@ fn a_journal_of_format_1_opens_and_is_of_another_version() {
     let file = fs::read_dir(folder.path()).unwrap().next().unwrap().unwrap().path();
     let whole = fs::read(&file).unwrap();
     fs::write(&file, [b"dynamo journal 1\n", &whole[MAGIC.len()..]].concat()).unwrap();
-    let [Event::Skipped(skipped)] = &events(folder.path())[..] else { panic!("it is re-executed") };
+    let [JournalEvent::Skipped(skipped)] = &events(folder.path())[..] else {
+        panic!("it is re-executed")
+    };
     assert!(matches!(skipped.why, SkipReason::OtherCore(_)), "{skipped:?}");
 }

@@ -11,7 +11,7 @@ pub mod redis;
 pub mod stores;
 mod workload;
 
-pub use workload::{Distribution, Operation, Workload};
+pub use workload::{BenchOperation, Distribution, Workload};
 
 use anyhow::{Result, ensure};
 use hdrhistogram::Histogram;
@@ -21,7 +21,7 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
-use stores::Store;
+use stores::BenchStore;
 use workload::Ranks;
 
 /// The prefix of all keys that the benchmark writes.
@@ -66,21 +66,21 @@ pub struct Load {
 }
 
 /// Counts and latencies of one kind of operation. The latencies include failed operations.
-pub struct Tally {
+pub struct RequestCounts {
     pub(crate) latency_us: Histogram<u64>,
     pub failed: u64,
     pub error: Option<String>,
 }
 
-impl Default for Tally {
-    fn default() -> Tally {
-        Tally { latency_us: Histogram::new(2).expect("two digits"), failed: 0, error: None }
+impl Default for RequestCounts {
+    fn default() -> RequestCounts {
+        RequestCounts { latency_us: Histogram::new(2).expect("two digits"), failed: 0, error: None }
     }
 }
 
-pub struct Outcome {
+pub struct BenchResult {
     pub seconds: f64,
-    pub tallies: BTreeMap<Operation, Tally>,
+    pub tallies: BTreeMap<BenchOperation, RequestCounts>,
     /// The number of operations that were never sent, because the clients fell too far behind the
     /// fixed request rate.
     pub unsent: u64,
@@ -102,24 +102,24 @@ pub(crate) struct Bench<'a> {
 impl Bench<'_> {
     /// Opens the connections before the measurement. Each client reads several keys, because a
     /// partition-aware client picks the node by the key.
-    pub(crate) fn warm_up(&self, clients: &mut [Box<dyn Store>]) -> Result<()> {
-        let read = |store: &mut dyn Store| {
+    pub(crate) fn warm_up(&self, clients: &mut [Box<dyn BenchStore>]) -> Result<()> {
+        let read = |store: &mut dyn BenchStore| {
             (0..WARM_UP_READS)
                 .take_while(|_| !self.stop.load(Relaxed))
-                .try_for_each(|_| store.perform(Operation::Read, &key(rand::random()), &[], 0))
+                .try_for_each(|_| store.perform(BenchOperation::Read, &key(rand::random()), &[], 0))
         };
         in_parallel(clients, &read).into_iter().collect()
     }
 
     /// Writes every key once.
-    pub(crate) fn fill(&self, clients: &mut [Box<dyn Store>]) -> Result<()> {
+    pub(crate) fn fill(&self, clients: &mut [Box<dyn BenchStore>]) -> Result<()> {
         let (next, value) = (AtomicU64::new(0), self.value());
-        let fill = |store: &mut dyn Store| {
+        let fill = |store: &mut dyn BenchStore| {
             while let number = next.fetch_add(1, Relaxed)
                 && number < self.load.keys
             {
                 ensure!(!self.stop.load(Relaxed), "interrupted");
-                let mut write = || store.perform(Operation::Update, &key(number), &value, 0);
+                let mut write = || store.perform(BenchOperation::Update, &key(number), &value, 0);
                 write().or_else(|_| write())?;
                 self.progress.inc(1);
             }
@@ -128,12 +128,12 @@ impl Bench<'_> {
         in_parallel(clients, &fill).into_iter().collect()
     }
 
-    pub(crate) fn measure(&self, clients: &mut [Box<dyn Store>]) -> Outcome {
+    pub(crate) fn measure(&self, clients: &mut [Box<dyn BenchStore>]) -> BenchResult {
         let (load, value, keys) = (self.load, self.value(), Keys::new(self.load));
         let (next, length) = (AtomicU64::new(0), Duration::from_secs_f64(load.seconds));
         let (began, longest) = (Instant::now(), length + length.max(MIN_GRACE));
-        let work = |store: &mut dyn Store| {
-            let mut tallies: BTreeMap<Operation, Tally> = BTreeMap::new();
+        let work = |store: &mut dyn BenchStore| {
+            let mut tallies: BTreeMap<BenchOperation, RequestCounts> = BTreeMap::new();
             loop {
                 let (number, now) = (next.fetch_add(1, Relaxed), began.elapsed());
                 let due = load.rate.map_or(now, |rate| Duration::from_secs(number) / rate);
@@ -153,7 +153,7 @@ impl Bench<'_> {
                 self.progress.inc(1);
             }
         };
-        let mut tallies: BTreeMap<Operation, Tally> = BTreeMap::new();
+        let mut tallies: BTreeMap<BenchOperation, RequestCounts> = BTreeMap::new();
         for (operation, its) in in_parallel(clients, &work).into_iter().flatten() {
             let all = tallies.entry(operation).or_default();
             all.latency_us += its.latency_us;
@@ -163,7 +163,7 @@ impl Bench<'_> {
         let due = f64::from(load.rate.filter(|_| is_whole).unwrap_or(0)) * load.seconds;
         let unsent =
             (due as u64).saturating_sub(tallies.values().map(|it| it.latency_us.len()).sum());
-        Outcome { seconds: began.elapsed().as_secs_f64(), tallies, unsent }
+        BenchResult { seconds: began.elapsed().as_secs_f64(), tallies, unsent }
     }
 
     /// Sleeps until `due`. Returns false after Ctrl-C.
@@ -197,8 +197,8 @@ impl Keys<'_> {
         Keys { load, ranks, first_new, inserted: AtomicU64::new(0) }
     }
 
-    fn draw(&self, operation: Operation, random: &mut SmallRng) -> String {
-        if operation == Operation::Insert {
+    fn draw(&self, operation: BenchOperation, random: &mut SmallRng) -> String {
+        if operation == BenchOperation::Insert {
             return key(self.first_new + self.inserted.fetch_add(1, Relaxed));
         }
         // In workload D the newest keys are the most popular, so put the inserted keys first in the
@@ -210,8 +210,8 @@ impl Keys<'_> {
 }
 
 fn in_parallel<T: Send>(
-    clients: &mut [Box<dyn Store>],
-    work: &(dyn Fn(&mut dyn Store) -> T + Sync),
+    clients: &mut [Box<dyn BenchStore>],
+    work: &(dyn Fn(&mut dyn BenchStore) -> T + Sync),
 ) -> Vec<T> {
     std::thread::scope(|scope| {
         let threads =
@@ -227,8 +227,8 @@ mod tests {
     /// A store that stalls at its first request.
     struct Stalling(Duration);
 
-    impl Store for Stalling {
-        fn perform(&mut self, _: Operation, _: &str, _: &[u8], _: usize) -> Result<()> {
+    impl BenchStore for Stalling {
+        fn perform(&mut self, _: BenchOperation, _: &str, _: &[u8], _: usize) -> Result<()> {
             std::thread::sleep(std::mem::take(&mut self.0));
             Ok(())
         }
@@ -254,7 +254,7 @@ mod tests {
             progress: &indicatif::ProgressBar::hidden(),
         };
         let outcome = bench.measure(&mut [Box::new(Stalling(Duration::from_millis(200)))]);
-        let reads = &outcome.tallies[&Operation::Read].latency_us;
+        let reads = &outcome.tallies[&BenchOperation::Read].latency_us;
         assert!(reads.len() + outcome.unsent == 100 && reads.min() >= 99_000);
     }
 }

@@ -1,17 +1,17 @@
 //! Plots the benchmark's latency for each percentile.
 
-use super::Outcome;
+use super::BenchResult;
 use crate::plot::{self, Area, BLUE, Drawn, VERMILION};
 use plotters::prelude::*;
 
 /// The highest percentile in the plot, as a number of nines: 4 means 99.99 %.
 const NINES: u32 = 4;
 
-pub(crate) fn svg(title: &str, outcome: &Outcome) -> anyhow::Result<String> {
+pub(crate) fn svg(title: &str, outcome: &BenchResult) -> anyhow::Result<String> {
     plot::svg((800, 500), |area| draw(area, title, outcome))
 }
 
-fn draw<'a>(area: &Area<'a>, title: &str, outcome: &Outcome) -> Drawn<'a> {
+fn draw<'a>(area: &Area<'a>, title: &str, outcome: &BenchResult) -> Drawn<'a> {
     let share = |nines: f64| 1.0 - 0.1_f64.powf(nines);
     let highest =
         outcome.tallies.values().map(|it| it.latency_us.value_at_quantile(share(NINES.into())));

@@ -1,17 +1,17 @@
 //! The clients of `dynamo bench`.
 
-use super::{Operation, PREFIX};
+use super::{BenchOperation, PREFIX};
 use anyhow::{Context as _, Result, bail, ensure};
 use dynamo_udp::client::{Bulk, Client, Context, Key, Read, Span, Value};
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-pub trait Store: Send {
+pub trait BenchStore: Send {
     /// Performs one operation on `key`. A write stores `value`, and a scan reads `count` keys.
     fn perform(
         &mut self,
-        operation: Operation,
+        operation: BenchOperation,
         key: &str,
         value: &[u8],
         count: usize,
@@ -44,20 +44,20 @@ impl Dynamo {
     }
 }
 
-impl Store for Dynamo {
+impl BenchStore for Dynamo {
     fn perform(
         &mut self,
-        operation: Operation,
+        operation: BenchOperation,
         key: &str,
         value: &[u8],
         count: usize,
     ) -> Result<()> {
         let key = Key::from(key);
         let context = match operation {
-            Operation::Read => return self.read(&key).map(drop),
-            Operation::Scan => return self.scan(key, count),
-            Operation::Insert => None,
-            Operation::Update | Operation::ReadModifyWrite => Some(self.read(&key)?),
+            BenchOperation::Read => return self.read(&key).map(drop),
+            BenchOperation::Scan => return self.scan(key, count),
+            BenchOperation::Insert => None,
+            BenchOperation::Update | BenchOperation::ReadModifyWrite => Some(self.read(&key)?),
         };
         self.client.put(&key, Value(value.into()), context)?;
         Ok(())
@@ -122,19 +122,19 @@ impl<P: Protocol> Remote<P> {
     }
 }
 
-impl<P: Protocol> Store for Remote<P> {
+impl<P: Protocol> BenchStore for Remote<P> {
     fn perform(
         &mut self,
-        operation: Operation,
+        operation: BenchOperation,
         key: &str,
         value: &[u8],
         count: usize,
     ) -> Result<()> {
         let requests = match operation {
-            Operation::Read => &[Request::Get][..],
-            Operation::Scan => &[Request::Scan(count)],
-            Operation::Insert | Operation::Update => &[Request::Put(value)],
-            Operation::ReadModifyWrite => &[Request::Get, Request::Put(value)],
+            BenchOperation::Read => &[Request::Get][..],
+            BenchOperation::Scan => &[Request::Scan(count)],
+            BenchOperation::Insert | BenchOperation::Update => &[Request::Put(value)],
+            BenchOperation::ReadModifyWrite => &[Request::Get, Request::Put(value)],
         };
         requests.iter().try_for_each(|request| self.ask(key, *request))
     }

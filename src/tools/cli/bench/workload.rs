@@ -5,7 +5,7 @@ use rand::rngs::SmallRng;
 use serde::Serialize;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Operation {
+pub enum BenchOperation {
     Read,
     Update,
     Insert,
@@ -13,7 +13,7 @@ pub enum Operation {
     ReadModifyWrite,
 }
 
-impl Operation {
+impl BenchOperation {
     pub fn name(self) -> &'static str {
         ["read", "update", "insert", "scan", "read-modify-write"][self as usize]
     }
@@ -39,8 +39,8 @@ pub enum Workload {
 }
 
 impl Workload {
-    pub(super) fn draw(self, random: &mut SmallRng) -> Operation {
-        use Operation::{Insert, Read, ReadModifyWrite, Scan, Update};
+    pub(super) fn draw(self, random: &mut SmallRng) -> BenchOperation {
+        use BenchOperation::{Insert, Read, ReadModifyWrite, Scan, Update};
         let (share, usual, other) = match self {
             Workload::A => (0.5, Read, Update),
             Workload::B => (0.95, Read, Update),

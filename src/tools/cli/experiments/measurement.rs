@@ -7,7 +7,9 @@ use crate::report::numbers::{interval, ms, share};
 use anyhow::{Context as _, Result, bail, ensure};
 use dynamo_latency::Latency;
 use dynamo_simulator::pbs::{self, Histogram, Legs, Quorum, Study, wilson};
-use dynamo_simulator::{Contact, Event, Outcome, Probe, Refine, Seeds, Shard, Simulation, Target};
+use dynamo_simulator::{
+    Contact, Outcome, Probe, Refine, ScheduledFault, Seeds, Shard, Simulation, Target,
+};
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 
@@ -357,7 +359,7 @@ impl<'a> Measurement<'a> {
 
 /// Builds the schedule of faults. Each second, `failing` nodes are cut off, one after another. In
 /// addition, `down` nodes are crashed for the whole run.
-fn failures(setup: &Simulation, failing: u32, down: u32) -> Vec<Event> {
+fn failures(setup: &Simulation, failing: u32, down: u32) -> Vec<ScheduledFault> {
     /// An upper bound on the duration of any simulated run, in seconds.
     const LONGEST_S: u32 = 120;
     let period = 1000.0 / f64::from(failing);
@@ -365,14 +367,16 @@ fn failures(setup: &Simulation, failing: u32, down: u32) -> Vec<Event> {
         // Pick the failing nodes in a scrambled order. Each group of `nodes` failures hits every
         // node once, unless `nodes` is a multiple of 5.
         let node = (time * 5 + time / setup.nodes) % setup.nodes;
-        Event {
+        ScheduledFault {
             split: Some(vec![Target::Node(node)]),
-            ..Event::at(f64::from(time) * period, period)
+            ..ScheduledFault::at(f64::from(time) * period, period)
         }
     });
     let always = setup.load.duration_ms as f64;
-    let crashes =
-        (0..down).map(|node| Event { crash: Some(Target::Node(node)), ..Event::at(0.0, always) });
+    let crashes = (0..down).map(|node| ScheduledFault {
+        crash: Some(Target::Node(node)),
+        ..ScheduledFault::at(0.0, always)
+    });
     split.chain(crashes).collect()
 }
 

@@ -4,8 +4,8 @@ use super::connect::{Contact, Found, NOBODY};
 use super::{allow_many_clients, fail, say, table, tell, write};
 use crate::bench::etcd::{self, Etcd};
 use crate::bench::redis::Redis;
-use crate::bench::stores::{Dynamo, Remote, Store};
-use crate::bench::{Bench, Load, Outcome, Tally, Workload, plot};
+use crate::bench::stores::{BenchStore, Dynamo, Remote};
+use crate::bench::{Bench, BenchResult, Load, RequestCounts, Workload, plot};
 use crate::{INTERRUPTED, heed_interruptions};
 use anyhow::{Context as _, Result, ensure};
 use dynamo_client::wire::caller::PING_TIMEOUT;
@@ -101,7 +101,7 @@ pub(crate) fn run(args: BenchArgs) -> Result<ExitCode> {
     Ok(if is_whole { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-fn measure(args: &BenchArgs, found: &Found) -> Result<Outcome> {
+fn measure(args: &BenchArgs, found: &Found) -> Result<BenchResult> {
     let mut clients = clients(args, found)?;
     let style = ProgressStyle::with_template("{msg}: {human_pos}  {elapsed}")?;
     let progress = &ProgressBar::new_spinner().with_style(style).with_message("keys written");
@@ -115,13 +115,13 @@ fn measure(args: &BenchArgs, found: &Found) -> Result<Outcome> {
     Ok(bench.measure(&mut clients))
 }
 
-fn clients(args: &BenchArgs, found: &Found) -> Result<Vec<Box<dyn Store>>> {
+fn clients(args: &BenchArgs, found: &Found) -> Result<Vec<Box<dyn BenchStore>>> {
     let contact @ Contact { timeout, .. } = &args.contact;
     // Find the nodes that answer, and spread the clients evenly over only those. Clients that were
     // assigned to dead nodes would all fail over to the same live node, and overload it.
     let caller = &mut contact.sealing.caller(NOBODY)?;
     let live = ask_until(caller, &found.nodes, *timeout, |_| Some(PING_TIMEOUT));
-    let mut all: Vec<Box<dyn Store>> = Vec::new();
+    let mut all: Vec<Box<dyn BenchStore>> = Vec::new();
     for number in 0..args.load.clients.into() {
         if let Some(host) = &args.redis {
             all.push(Box::new(Remote::new(host.addresses()?[0], *timeout, Redis::new(args.wait))));
@@ -148,15 +148,15 @@ fn dynamo(args: &BenchArgs, found: &Found, node: Option<&SocketAddr>) -> Result<
     Ok(Dynamo { client, bulk })
 }
 
-fn succeeded(tally: &Tally) -> u64 {
+fn succeeded(tally: &RequestCounts) -> u64 {
     tally.latency_us.len() - tally.failed
 }
 
-fn ms(tally: &Tally, share: f64) -> f64 {
+fn ms(tally: &RequestCounts, share: f64) -> f64 {
     tally.latency_us.value_at_quantile(share) as f64 / 1e3
 }
 
-fn print(result: &str, outcome: &Outcome) -> Result<()> {
+fn print(result: &str, outcome: &BenchResult) -> Result<()> {
     let columns = PERCENTILES.map(|(name, _)| format!("{name} ms"));
     let mut table = table(
         ["operation", "succeeded", "failed"]
@@ -187,7 +187,7 @@ fn print(result: &str, outcome: &Outcome) -> Result<()> {
     Ok(())
 }
 
-fn as_json(load: &Load, rate: f64, outcome: &Outcome) -> Value {
+fn as_json(load: &Load, rate: f64, outcome: &BenchResult) -> Value {
     let mut operations = json!({});
     for (operation, tally) in &outcome.tallies {
         let mut its =

@@ -7,7 +7,7 @@ use dynamo_client::wire::caller::{Caller, PING_TIMEOUT};
 use dynamo_protocol::ring::Replication;
 use dynamo_protocol::settings::Settings;
 use dynamo_transport::status::Digests;
-use dynamo_udp::local::{Event, LocalCluster, Plan, Roll, START_TIMEOUT};
+use dynamo_udp::local::{LaunchEvent, LocalCluster, Plan, Roll, START_TIMEOUT};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{ExitCode, ExitStatus};
@@ -76,7 +76,7 @@ pub(crate) fn run(args: ClusterArgs) -> Result<ExitCode> {
     let plan = args.plan(Plan::read(folder)?, folder)?;
     let (events, inbox) = mpsc::channel();
     let stop = events.clone();
-    let on_stop = move || drop(stop.send(Event::Stop));
+    let on_stop = move || drop(stop.send(LaunchEvent::Stop));
     crate::signals::on_stop(on_stop)?;
     let binary = std::env::current_exe().context("cannot find my own binary")?;
     let start = if args.restored { LocalCluster::start_restored } else { LocalCluster::start };
@@ -169,18 +169,21 @@ fn continues(living: &Plan, plan: &Plan) -> bool {
 
 /// Waits until all nodes answer, and then briefly until they serve. Returns an exit code if the
 /// cluster cannot start or was interrupted.
-fn await_start(cluster: &mut LocalCluster, inbox: &Receiver<Event>) -> Result<Option<ExitCode>> {
+fn await_start(
+    cluster: &mut LocalCluster,
+    inbox: &Receiver<LaunchEvent>,
+) -> Result<Option<ExitCode>> {
     let deadline = Instant::now() + START_TIMEOUT;
     let (mut failed, mut answered) = (None, None);
     loop {
         match inbox.recv_timeout(LOOK_EVERY) {
-            Ok(Event::Line(name, line)) => tell(format_args!("{name} | {line}")),
-            Ok(Event::Ended(name, status)) => {
+            Ok(LaunchEvent::Line(name, line)) => tell(format_args!("{name} | {line}")),
+            Ok(LaunchEvent::Ended(name, status)) => {
                 tell(format_args!("error: {name} did not start ({})", how(status)));
                 cluster.ended();
                 failed = Some(ExitCode::FAILURE);
             }
-            Ok(Event::Stop) => failed = Some(ExitCode::SUCCESS),
+            Ok(LaunchEvent::Stop) => failed = Some(ExitCode::SUCCESS),
             Err(_) if failed.is_some() => break,
             Err(_) => match cluster.unready()? {
                 Some(unready) => {
@@ -259,12 +262,12 @@ fn welcome(cluster: &mut LocalCluster, plan: &Plan, folder: &Path, temporary: bo
 }
 
 /// Prints the nodes' output until Ctrl-C, or until all nodes have exited.
-fn serve(cluster: &mut LocalCluster, inbox: &Receiver<Event>, folder: &Path) -> ExitCode {
+fn serve(cluster: &mut LocalCluster, inbox: &Receiver<LaunchEvent>, folder: &Path) -> ExitCode {
     for event in inbox {
         match event {
-            Event::Line(name, line) => tell(format_args!("{name} | {line}")),
-            Event::Stop => break,
-            Event::Ended(name, status) => {
+            LaunchEvent::Line(name, line) => tell(format_args!("{name} | {line}")),
+            LaunchEvent::Stop => break,
+            LaunchEvent::Ended(name, status) => {
                 if !cluster.is_dismissed(&name) {
                     let file = folder.join(format!("{name}.toml"));
                     tell(format_args!("{name} has exited ({}); to start it again:", how(status)));
@@ -285,14 +288,14 @@ fn serve(cluster: &mut LocalCluster, inbox: &Receiver<Event>, folder: &Path) -> 
     ExitCode::SUCCESS
 }
 
-fn await_end(cluster: &mut LocalCluster, inbox: &Receiver<Event>) {
+fn await_end(cluster: &mut LocalCluster, inbox: &Receiver<LaunchEvent>) {
     cluster.stop();
     let deadline = Instant::now() + STOP_TIMEOUT;
     while cluster.running > 0 {
         match inbox.recv_timeout(deadline.saturating_duration_since(Instant::now())) {
-            Ok(Event::Line(name, line)) => tell(format_args!("{name} | {line}")),
-            Ok(Event::Ended(..)) => drop(cluster.ended()),
-            Ok(Event::Stop) => {}
+            Ok(LaunchEvent::Line(name, line)) => tell(format_args!("{name} | {line}")),
+            Ok(LaunchEvent::Ended(..)) => drop(cluster.ended()),
+            Ok(LaunchEvent::Stop) => {}
             Err(RecvTimeoutError::Timeout | RecvTimeoutError::Disconnected) => {
                 tell(format_args!("error: {} nodes do not exit", cluster.running));
                 return;

@@ -7,7 +7,7 @@ use std::fs::OpenOptions;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
-pub trait Finding: Clone + Serialize + DeserializeOwned {
+pub trait KeptFinding: Clone + Serialize + DeserializeOwned {
     /// Whether this record is the complete result for `key`, which identifies all inputs of the
     /// computation. If a limit stopped the computation, the result is incomplete and must be
     /// computed again.
@@ -20,7 +20,7 @@ pub(crate) struct Kept<R> {
     records: Vec<R>,
 }
 
-impl<R: Finding> Kept<R> {
+impl<R: KeptFinding> Kept<R> {
     /// Reads the results of a file. The file need not exist yet.
     pub(crate) fn open(path: Option<&Path>) -> Result<Kept<R>> {
         let records = path.filter(|path| path.exists()).map_or(Ok(Vec::new()), read)?;
@@ -46,7 +46,7 @@ impl<R: Finding> Kept<R> {
 }
 
 /// The results in a file. Incomplete lines, which an interrupted run leaves, are skipped.
-fn read<R: Finding>(path: &Path) -> Result<Vec<R>> {
+fn read<R: KeptFinding>(path: &Path) -> Result<Vec<R>> {
     let text = std::fs::read_to_string(path);
     let text = text.with_context(|| format!("cannot read {}", path.display()))?;
     Ok(text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect())

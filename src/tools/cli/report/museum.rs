@@ -1,7 +1,7 @@
 //! The report's section on the museum, a collection of known bugs that the checker re-creates.
 //! Defines the saved results and their table.
 
-use super::kept::Finding;
+use super::kept::KeptFinding;
 use super::{Sheet, fill};
 use anyhow::Context as _;
 use dynamo_models::SOURCES;
@@ -127,7 +127,7 @@ impl Record {
     }
 }
 
-impl Finding for Record {
+impl KeptFinding for Record {
     fn tells(&self, key: &str) -> bool {
         self.key == key && !self.is_inconclusive()
     }

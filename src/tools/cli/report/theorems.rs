@@ -5,7 +5,7 @@ use super::{Sheet, kept};
 use dynamo_models::analyses::theorems::{Effort, Gets, PROPERTIES, Row};
 use dynamo_models::scenario::{Fault, Property, Switch};
 
-impl kept::Finding for Row {
+impl kept::KeptFinding for Row {
     fn tells(&self, key: &str) -> bool {
         self.key == key && self.is_complete()
     }

@@ -4,7 +4,7 @@
 use super::check::progress::Meters;
 use super::{is_interrupted, say};
 use crate::report::Sheet;
-use crate::report::kept::{Finding, Kept, line};
+use crate::report::kept::{Kept, KeptFinding, line};
 use anyhow::Result;
 use clap::Args;
 use dynamo_models::search::Progress;
@@ -53,7 +53,7 @@ pub(super) struct Work<R> {
     meters: Meters,
 }
 
-impl<R: Finding> Work<R> {
+impl<R: KeptFinding> Work<R> {
     /// Opens the file of saved results, and a progress bar for `pieces` pieces of work.
     pub(super) fn open(path: Option<&Path>, pieces: usize) -> Result<Work<R>> {
         Ok(Work { kept: Kept::open(path)?, meters: Meters::new(pieces) })

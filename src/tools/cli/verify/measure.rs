@@ -8,7 +8,7 @@ use clap::Args;
 use comfy_table::presets;
 use dynamo_latency::Latency;
 use dynamo_simulator::pbs::{CONFIDENCE, Histogram, Legs, Outcome, Quorum, Study, wilson};
-use dynamo_testbed::measure::{Options, Probe, Report, run as measure};
+use dynamo_testbed::measure::{Measurement, Options, Probe, run as measure};
 use indicatif::ProgressBar;
 use serde_json::{Value, json};
 use std::process::ExitCode;
@@ -85,7 +85,7 @@ pub(crate) fn run(args: MeasureArgs) -> anyhow::Result<ExitCode> {
 /// Returns a triple for each delay between a put and its get: the delay, the measured counts, and
 /// the probability of a consistent read that PBS predicts. Skips delays without any gets.
 fn measured<'a>(
-    report: &'a Report,
+    report: &'a Measurement,
     expected: &'a Outcome,
 ) -> impl Iterator<Item = (f64, &'a Probe, f64)> {
     let all = expected.consistent().zip(&report.probes).map(|((t, pbs), probe)| (t, probe, pbs.p));
@@ -95,7 +95,7 @@ fn measured<'a>(
 /// Returns the measured latencies of puts, gets and pings. Puts and gets are paired with the
 /// latencies that the PBS model predicts.
 fn latencies<'a>(
-    report: &'a Report,
+    report: &'a Measurement,
     expected: &'a Outcome,
 ) -> impl Iterator<Item = (&'static str, &'a Histogram, Option<&'a Histogram>)> {
     let put = ("put", &report.put, Some(&expected.write));
@@ -104,7 +104,7 @@ fn latencies<'a>(
     all.into_iter().filter(|(_, measured, _)| measured.count() > 0)
 }
 
-fn json_of(args: &MeasureArgs, report: &Report, expected: &Outcome) -> Value {
+fn json_of(args: &MeasureArgs, report: &Measurement, expected: &Outcome) -> Value {
     let consistent = measured(report, expected).map(|(t, probe, pbs)| {
         let p = wilson(probe.fresh, probe.gets);
         let true_ms = probe.after_ms / probe.gets as f64;
@@ -133,7 +133,7 @@ fn json_of(args: &MeasureArgs, report: &Report, expected: &Outcome) -> Value {
     object
 }
 
-fn text(args: &MeasureArgs, quorum: Quorum, report: &Report, expected: &Outcome) -> String {
+fn text(args: &MeasureArgs, quorum: Quorum, report: &Measurement, expected: &Outcome) -> String {
     let interval = format!("{:.0} % interval", 100.0 * CONFIDENCE);
     let times = latencies(report, expected).map(|(what, measured, pbs)| {
         let both = STATISTICS

@@ -5,7 +5,7 @@ use super::columns::paragraph;
 use super::{heed_interruptions, is_interrupted, judged, read, say, write};
 use anyhow::{Context as _, anyhow};
 use clap::{Args, ValueEnum};
-use dynamo_proofs::{Failure, Model, Obligation, Outcome, Proof, Solver, Statement, source};
+use dynamo_proofs::{Failure, Model, Obligation, Proof, ProofResult, Solver, Statement, source};
 use indicatif::ProgressBar;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -98,7 +98,7 @@ pub(crate) fn run(args: ProveArgs) -> anyhow::Result<ExitCode> {
     } else {
         say(text(&proof, own.is_none(), args.verbose))?
     }
-    let has_failed = proof.failures.iter().any(|it| it.outcome == Outcome::Failed);
+    let has_failed = proof.failures.iter().any(|it| it.outcome == ProofResult::Failed);
     Ok(judged(has_failed, proof.is_complete()))
 }
 
@@ -137,8 +137,8 @@ fn headline(Proof { failures, obligations, .. }: &Proof) -> String {
         failures.iter().partition(|it| it.statement.name.ends_with(".satisfiable"));
     let count = |outcome| others.iter().filter(|it| it.outcome == outcome).count();
     let contradiction = contradictions.iter().map(|it| it.outcome).max();
-    match (contradiction, count(Outcome::Failed), count(Outcome::Inconclusive)) {
-        (Some(Outcome::Failed), ..) => "NOT PROVED: the assumptions are contradictory".into(),
+    match (contradiction, count(ProofResult::Failed), count(ProofResult::Inconclusive)) {
+        (Some(ProofResult::Failed), ..) => "NOT PROVED: the assumptions are contradictory".into(),
         (Some(_), 0, 0) => "INCONCLUSIVE: the assumptions may be contradictory".into(),
         (None, 0, 0) => format!("Proved: all {obligations} obligations"),
         (_, 0, open) => {
@@ -151,11 +151,13 @@ fn headline(Proof { failures, obligations, .. }: &Proof) -> String {
 fn text(proof: &Proof, is_built_in: bool, is_verbose: bool) -> String {
     let (Proof { solver, version, seconds, .. }, result) = (proof, headline(proof));
     let mut parts = vec![format!("{result} ({solver} {version}, {seconds:.1} s).")];
-    let is_shown = |it: &&Failure| it.outcome == Outcome::Failed || !is_interrupted();
+    let is_shown = |it: &&Failure| it.outcome == ProofResult::Failed || !is_interrupted();
     parts.extend(proof.failures.iter().filter(is_shown).map(failure));
     let theorems = |is_proved| {
-        let these =
-            proof.theorems.iter().filter(move |it| (it.outcome == Outcome::Proved) == is_proved);
+        let these = proof
+            .theorems
+            .iter()
+            .filter(move |it| (it.outcome == ProofResult::Proved) == is_proved);
         Vec::from_iter(these.map(|theorem| &theorem.statement))
     };
     let lists = [
@@ -183,7 +185,7 @@ fn entry(Statement { name, sentence, .. }: &Statement) -> String {
 }
 
 fn failure(Failure { statement, outcome, counterexample, .. }: &Failure) -> String {
-    let verdict = if *outcome == Outcome::Failed { "fails" } else { "is inconclusive" };
+    let verdict = if *outcome == ProofResult::Failed { "fails" } else { "is inconclusive" };
     let head = paragraph("", &format!("{} {verdict}: {}", statement.name, statement.sentence));
     counterexample.iter().fold(head, |text, line| format!("{text}\n  {line}"))
 }

@@ -289,7 +289,7 @@ pub struct Faults {
     pub slowness: Option<Slowness>,
     /// Single faults at fixed times.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub events: Vec<Event>,
+    pub events: Vec<ScheduledFault>,
 }
 
 /// A random fault that repeats.
@@ -349,7 +349,7 @@ pub struct Slowness {
 /// One fault at a given time. Exactly one of the optional fields must be set.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
-pub struct Event {
+pub struct ScheduledFault {
     /// When the fault begins.
     pub at_ms: f64,
     /// How long the fault lasts.

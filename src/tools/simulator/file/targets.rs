@@ -1,6 +1,6 @@
 //! The nodes that a fault or a link names, by their numbers, their names or their zone.
 
-use crate::file::setup::{Event, Simulation};
+use crate::file::setup::{ScheduledFault, Simulation};
 use anyhow::{Result, ensure};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -44,7 +44,7 @@ impl Simulation {
     }
 
     /// Describes the fault of `event` without its times, as in `crash zone a`.
-    pub(crate) fn describe(&self, event: &Event) -> String {
+    pub(crate) fn describe(&self, event: &ScheduledFault) -> String {
         let (key, targets) = event.fault().unwrap_or_default();
         let mut words = vec![key.to_owned()];
         words.extend(targets.into_iter().map(|target| match target {
@@ -88,7 +88,7 @@ impl Simulation {
     }
 }
 
-impl Event {
+impl ScheduledFault {
     /// Returns the TOML key of this event's fault, such as `crash`, and the fault's targets.
     /// Returns `None` unless the event has exactly one fault.
     pub(crate) fn fault(&self) -> Option<(&'static str, Vec<Target>)> {

@@ -2,7 +2,7 @@
 //! that can be printed, or shortened to find a smaller failing run.
 
 use crate::base::random::{exponential, pick, uniform};
-use crate::file::setup::{Crashes, Event, Faults, Simulation};
+use crate::file::setup::{Crashes, Faults, ScheduledFault, Simulation};
 use crate::file::targets::Target;
 use anyhow::Result;
 use dynamo_latency::Draws;
@@ -24,7 +24,11 @@ impl Lengths {
 
     /// Returns all faults of a run, sorted by start time: the setup's fixed faults and the random
     /// ones.
-    pub(crate) fn plan(&self, setup: &Simulation, random: &mut Xoshiro256PlusPlus) -> Vec<Event> {
+    pub(crate) fn plan(
+        &self,
+        setup: &Simulation,
+        random: &mut Xoshiro256PlusPlus,
+    ) -> Vec<ScheduledFault> {
         let Faults { crashes, partitions, clogs, slowness, events } = &setup.faults;
         let [mut down_for, mut split_for, mut clogged_for, mut slow_for] = self.0.clone();
         let mut plan = events.clone();
@@ -37,13 +41,13 @@ impl Lengths {
                 let far =
                     (0..).zip(sides).filter(|(_, far)| *far).map(|(node, _)| Target::Node(node));
                 let far: Option<Vec<Target>> = Some(far.collect());
-                let event = Event::at(at_ms, lasts.next(random));
+                let event = ScheduledFault::at(at_ms, lasts.next(random));
                 let is_one_way = uniform(random) < partitions.one_way;
                 let is_out = uniform(random) < 0.5;
                 plan.push(match (is_one_way, is_out) {
-                    (false, _) => Event { split: far, ..event },
-                    (true, true) => Event { mute: far, ..event },
-                    (true, false) => Event { deafen: far, ..event },
+                    (false, _) => ScheduledFault { split: far, ..event },
+                    (true, true) => ScheduledFault { mute: far, ..event },
+                    (true, false) => ScheduledFault { deafen: far, ..event },
                 });
             }
         }
@@ -51,14 +55,14 @@ impl Lengths {
             for at_ms in times(setup, clogs.every_ms, random) {
                 let (from, to) = pair(setup.nodes, random);
                 let clog = Some((from.into(), to.into()));
-                plan.push(Event { clog, ..Event::at(at_ms, lasts.next(random)) });
+                plan.push(ScheduledFault { clog, ..ScheduledFault::at(at_ms, lasts.next(random)) });
             }
         }
         if let (Some(slowness), Some(lasts)) = (slowness, &mut slow_for) {
             for at_ms in times(setup, slowness.every_ms, random) {
                 let node = pick(random, setup.nodes as usize) as u32;
                 let slow = Some((node.into(), slowness.extra_ms));
-                plan.push(Event { slow, ..Event::at(at_ms, lasts.next(random)) });
+                plan.push(ScheduledFault { slow, ..ScheduledFault::at(at_ms, lasts.next(random)) });
             }
         }
         plan.sort_by(|a, b| a.at_ms.total_cmp(&b.at_ms));
@@ -71,7 +75,7 @@ fn random_crashes(
     crashes: &Crashes,
     lasts: &mut Draws,
     random: &mut Xoshiro256PlusPlus,
-) -> Vec<Event> {
+) -> Vec<ScheduledFault> {
     let (mut plan, mut losses) = (Vec::new(), 0);
     let mut down: Vec<(u32, f64)> = Vec::new();
     for at_ms in times(setup, crashes.every_ms, random) {
@@ -83,11 +87,11 @@ fn random_crashes(
             continue;
         }
         down.push((node, at_ms + for_ms));
-        let event = Event::at(at_ms, for_ms);
+        let event = ScheduledFault::at(at_ms, for_ms);
         plan.push(if erases && losses < crashes.disk_losses {
-            Event { erase: Some(node.into()), ..event }
+            ScheduledFault { erase: Some(node.into()), ..event }
         } else {
-            Event { crash: Some(node.into()), ..event }
+            ScheduledFault { crash: Some(node.into()), ..event }
         });
         losses += u32::from(erases);
     }
@@ -114,10 +118,10 @@ fn pair(nodes: u32, random: &mut Xoshiro256PlusPlus) -> (u32, u32) {
     (from, (from + step) % nodes)
 }
 
-impl Event {
+impl ScheduledFault {
     /// Creates an event with a start time and a duration, but no fault. The caller must choose the
     /// fault by setting one of the optional fields.
-    pub fn at(at_ms: f64, for_ms: f64) -> Event {
-        Event { at_ms, for_ms, ..Event::default() }
+    pub fn at(at_ms: f64, for_ms: f64) -> ScheduledFault {
+        ScheduledFault { at_ms, for_ms, ..ScheduledFault::default() }
     }
 }

@@ -8,7 +8,7 @@
 use crate::base::queue::Time;
 use crate::parts::disk::Disk;
 use crate::results::refinement::Deviation;
-use dynamo_proofs::refinement::{Observed, Tally, Verdict, Watcher};
+use dynamo_proofs::refinement::{Observed, StepVerdict, Tally, Watcher};
 use dynamo_proofs::{NodeStep, idle_work};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Effect, Effects, Input, Timer};
@@ -54,7 +54,7 @@ impl Shadow {
         input: Input,
         effects: &Effects,
         keys: &mut Vec<Key>,
-    ) -> (Verdict, Option<String>) {
+    ) -> (StepVerdict, Option<String>) {
         self.watcher.before(&self.node, &input);
         assert!(self.node.handle(input.clone()) == *effects, "the core is deterministic");
         self.set_timers(&input, effects);
@@ -169,7 +169,7 @@ impl Refiner {
             let name = || self.names.get(id.0 as usize).cloned().unwrap_or_else(|| id.to_string());
             let deviation = |what| Deviation { seed, step, at_ms, node: name(), what };
             match shadow.follow(input, &effects, &mut self.keys) {
-                (Verdict::Follows | Verdict::Outside(_), Some(breach)) => {
+                (StepVerdict::Follows | StepVerdict::Outside(_), Some(breach)) => {
                     self.tally.deviated += 1;
                     self.tally.first_deviation.get_or_insert_with(|| deviation(breach));
                 }

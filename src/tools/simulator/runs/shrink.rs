@@ -1,6 +1,8 @@
 //! Shrinks a failing run: finds a smaller setup that violates the same property.
 
-use crate::file::setup::{self, Event, Faults, Load, Machines, Network, Property, Simulation};
+use crate::file::setup::{
+    self, Faults, Load, Machines, Network, Property, ScheduledFault, Simulation,
+};
 use crate::world::Prepared;
 use anyhow::Result;
 use dynamo_latency::Delay;
@@ -83,7 +85,7 @@ fn failing(
 
 fn without(setup: &Simulation, from: usize, size: usize) -> Simulation {
     let mut smaller = setup.clone();
-    let events: &mut Vec<Event> = &mut smaller.faults.events;
+    let events: &mut Vec<ScheduledFault> = &mut smaller.faults.events;
     events.drain(from..(from + size).min(events.len()));
     smaller
 }

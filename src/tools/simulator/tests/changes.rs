@@ -2,7 +2,9 @@
 
 use crate::{read, safe_runs, sample};
 use dynamo_protocol::policy::Policy;
-use dynamo_simulator::{Event, Faults, Mix, Outcome, Procedure, Property, Simulation, Target};
+use dynamo_simulator::{
+    Faults, Mix, Outcome, Procedure, Property, ScheduledFault, Simulation, Target,
+};
 
 fn changing() -> Simulation {
     read("changes.toml")
@@ -136,7 +138,8 @@ fn a_cluster_that_is_not_whole_is_reported() {
     let mut simulation = changing();
     simulation.changes = None;
     let setup = &mut simulation;
-    let crash = Event { crash: Some(Target::Node(1)), ..Event::at(1_000.0, 10_000.0) };
+    let crash =
+        ScheduledFault { crash: Some(Target::Node(1)), ..ScheduledFault::at(1_000.0, 10_000.0) };
     setup.faults = Faults { events: vec![crash], ..Faults::default() };
     setup.load.mix = Mix { get: 1.0, put: 0.0, update: 0.0, blind: 0.0, delete: 0.0 };
     (setup.load.duration_ms, setup.load.rate, setup.settle_ms) = (5_000, Some(1e-6), 0);
@@ -152,7 +155,10 @@ fn without_the_rules_for_old_layouts_the_same_mix_loses_writes() {
         // faults alone, it takes hundreds of seeds to find a run that loses a write.
         let faults = &mut simulation.faults;
         faults.crashes.as_mut().unwrap().disk_losses = 0;
-        faults.events.push(Event { erase: Some(Target::Node(0)), ..Event::at(2_000.0, 100.0) });
+        faults.events.push(ScheduledFault {
+            erase: Some(Target::Node(0)),
+            ..ScheduledFault::at(2_000.0, 100.0)
+        });
         simulation.load.duration_ms = 5_000;
     }
     let seed = (0..5_000).find(|seed| loses(&simulation, *seed, &[DROPS, SERVES])).unwrap();
@@ -163,8 +169,12 @@ fn without_the_rules_for_old_layouts_the_same_mix_loses_writes() {
 #[test]
 fn a_wiped_founder_that_is_cut_off_hands_its_puts_to_the_owners() {
     let mut simulation = changing();
-    let wipe = Event { erase: Some(Target::Node(0)), ..Event::at(1_000.0, 100.0) };
-    let split = Event { split: Some(vec![Target::Node(0)]), ..Event::at(1_000.0, 29_000.0) };
+    let wipe =
+        ScheduledFault { erase: Some(Target::Node(0)), ..ScheduledFault::at(1_000.0, 100.0) };
+    let split = ScheduledFault {
+        split: Some(vec![Target::Node(0)]),
+        ..ScheduledFault::at(1_000.0, 29_000.0)
+    };
     simulation.faults = Faults { events: vec![wipe, split], ..Faults::default() };
     // Node 0, a founding member, loses its disk and is cut off. Normally it then refuses requests.
     // `SERVES` and `DROPS` each switch on a deliberate bug. With `SERVES`, the node accepts puts,

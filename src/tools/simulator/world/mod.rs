@@ -26,7 +26,7 @@ mod restarts;
 
 use crate::base::queue::{Queue, Time};
 use crate::file::changes::Changes;
-use crate::file::setup::{Event, Simulation};
+use crate::file::setup::{ScheduledFault, Simulation};
 use crate::parts::clients::Clients;
 use crate::parts::faults;
 use crate::parts::files::Files;
@@ -82,7 +82,7 @@ pub(crate) struct World {
     pub(crate) now: Time,
     pub(crate) queue: Queue<Happening>,
     /// All faults that are scheduled for this run.
-    pub(crate) plan: Vec<Event>,
+    pub(crate) plan: Vec<ScheduledFault>,
     /// When the clients began, after the cluster had grown to its size.
     pub(crate) load_began: Time,
     /// Whether the first phase of the run, with the client load and the faults, has ended.
@@ -202,7 +202,7 @@ impl Prepared {
         Prepared { config: Arc::new(config), ..self }
     }
 
-    pub(crate) fn plan(&self, seed: u64) -> Vec<Event> {
+    pub(crate) fn plan(&self, seed: u64) -> Vec<ScheduledFault> {
         self.lengths.plan(&self.setup, &mut stream(seed, FAULTS))
     }
 }

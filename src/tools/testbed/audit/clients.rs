@@ -16,8 +16,8 @@ use dynamo_protocol::membership::{Command, Step as Change};
 use dynamo_protocol::message::{Answer, Operation as Asked, Refusal, Request};
 use dynamo_protocol::settings::Settings;
 use dynamo_udp::client::{context_name, value_name};
-use dynamo_udp::journal::replay::Step;
-use dynamo_udp::journal::run::{Event as RunEvent, Skipped};
+use dynamo_udp::journal::replay::JournalStep;
+use dynamo_udp::journal::run::{JournalEvent, Skipped};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The history of all clients, built step by step from the merged journals.
@@ -151,9 +151,9 @@ impl Clients {
         self.doubt.get_or_insert(why);
     }
 
-    pub(super) fn take(&mut self, (node, name): (NodeId, &str), event: &RunEvent) {
+    pub(super) fn take(&mut self, (node, name): (NodeId, &str), event: &JournalEvent) {
         match event {
-            RunEvent::Step(step) => {
+            JournalEvent::Step(step) => {
                 self.steps += 1;
                 self.order.take(node, self.steps, step);
                 self.answers.extend(step.effects.0.iter().filter_map(success));
@@ -162,10 +162,12 @@ impl Clients {
         }
         if self.end.is_none() {
             self.end = match event {
-                RunEvent::Step(step) => self.step((node, name), step).err(),
-                RunEvent::Skipped(Skipped { why, .. }) => (why.is_loss() || self.reaps)
+                JournalEvent::Step(step) => self.step((node, name), step).err(),
+                JournalEvent::Skipped(Skipped { why, .. }) => (why.is_loss() || self.reaps)
                     .then(|| format!("a part of the journal of {name} is missing")),
-                RunEvent::Differs(_) => Some(format!("{name} did something else than the core")),
+                JournalEvent::Differs(_) => {
+                    Some(format!("{name} did something else than the core"))
+                }
             };
         }
     }
@@ -225,7 +227,7 @@ impl Clients {
         }
     }
 
-    fn step(&mut self, (node, name): (NodeId, &str), step: &Step) -> Result<(), String> {
+    fn step(&mut self, (node, name): (NodeId, &str), step: &JournalStep) -> Result<(), String> {
         let has_started = self.nodes.get_mut(&node).is_some_and(|seen| {
             *seen |= matches!(step.input, Input::Start(Start::Bootstrap { .. }));
             *seen
@@ -458,7 +460,7 @@ mod tests {
             let request = Request { id: id(1, put), key: "a".into(), operation, quorum: None };
             let input = Input::Client { request, ambient: Ambient::default() };
             let effects = Effects(effects);
-            let step = Step { number: 0, time_us: 0, input, effects, writes: Vec::new() };
+            let step = JournalStep { number: 0, time_us: 0, input, effects, writes: Vec::new() };
             clients.step((NodeId(0), "n0"), &step).unwrap();
         }
         assert_eq!(clients.gaps, BTreeMap::new());
@@ -480,8 +482,9 @@ mod tests {
                 let answer = Answer::NotFound { context, replicas, deletes: Vec::new() };
                 let input = Input::Client { request, ambient: Ambient::default() };
                 let effects = Effects(vec![Effect::Reply { id, answer }]);
-                let step = Step { number: 0, time_us: 0, input, effects, writes: Vec::new() };
-                clients.take((NodeId(0), "n0"), &RunEvent::Step(step));
+                let step =
+                    JournalStep { number: 0, time_us: 0, input, effects, writes: Vec::new() };
+                clients.take((NodeId(0), "n0"), &JournalEvent::Step(step));
             }
             let all = clients.verdicts((1, settings));
             assert_eq!((all.judged, all.answers, all.findings[0].verdict), (judged, 2, verdict));
@@ -509,9 +512,10 @@ mod tests {
                     Request { id: id(client, 1), key: "a".into(), operation, quorum: None };
                 let effects = Effects(vec![Effect::Reply { id: request.id, answer }]);
                 let input = Input::Client { request, ambient: Ambient::default() };
-                let step = Step { number: 0, time_us: 0, input, effects, writes: Vec::new() };
+                let step =
+                    JournalStep { number: 0, time_us: 0, input, effects, writes: Vec::new() };
                 clients.nodes.insert(NodeId(node), true);
-                clients.take((NodeId(node), "n"), &RunEvent::Step(step));
+                clients.take((NodeId(node), "n"), &JournalEvent::Step(step));
             }
             let findings = clients.verdicts((2, settings)).findings;
             assert_eq!(
@@ -537,9 +541,9 @@ mod tests {
                 let request = Request { id, key: "a".into(), operation, quorum: None };
                 let effects = Effects(vec![Effect::Reply { id, answer }]);
                 let input = Input::Client { request, ambient: Ambient::default() };
-                let step = Step { number: 0, time_us, input, effects, writes: Vec::new() };
+                let step = JournalStep { number: 0, time_us, input, effects, writes: Vec::new() };
                 clients.nodes.insert(NodeId(node), true);
-                clients.take((NodeId(node), "n"), &RunEvent::Step(step));
+                clients.take((NodeId(node), "n"), &JournalEvent::Step(step));
             }
             let findings = clients.verdicts((2, settings)).findings;
             let regular = findings.iter().find(|it| it.property == Property::Regular).unwrap();

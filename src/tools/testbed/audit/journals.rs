@@ -7,7 +7,7 @@ use dynamo_udp::journal::Unrecorded;
 use dynamo_udp::journal::files::ENDING;
 use dynamo_udp::journal::format::Header;
 use dynamo_udp::journal::join::Joined;
-use dynamo_udp::journal::run::{Event, Run};
+use dynamo_udp::journal::run::{JournalEvent, Run};
 use dynamo_udp::journal::segment::Segment;
 use indicatif::{ProgressBar, ProgressStyle};
 use std::cell::RefCell;
@@ -102,7 +102,7 @@ fn files(paths: &[PathBuf]) -> Result<Vec<PathBuf>> {
 pub(super) fn joined<'a>(
     journals: &[Journal],
     refiners: &'a [RefCell<Refiner>],
-) -> impl Iterator<Item = (usize, Event, Option<Unrecorded>)> + use<'a> {
+) -> impl Iterator<Item = (usize, JournalEvent, Option<Unrecorded>)> + use<'a> {
     let size = |path: &PathBuf| path.metadata().map_or(0, |it| it.len());
     let all = journals.iter().flat_map(|it| it.segments.values());
     let progress = ProgressBar::new(all.map(size).sum());

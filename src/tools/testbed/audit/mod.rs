@@ -26,7 +26,7 @@ use dynamo_proofs::refinement::Tally;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::words::shortened;
 use dynamo_udp::journal::replay::Difference;
-use dynamo_udp::journal::run::{Event, Skipped};
+use dynamo_udp::journal::run::{JournalEvent, Skipped};
 use jiff::Timestamp;
 use journals::joined;
 use refinement::Refiner;
@@ -62,7 +62,7 @@ pub struct NodeVerdict {
 pub fn run(
     journals: &[Journal],
     refines: bool,
-    watch: &mut dyn FnMut(&str, &Event) -> Result<bool>,
+    watch: &mut dyn FnMut(&str, &JournalEvent) -> Result<bool>,
 ) -> Result<Audit> {
     let nodes: Vec<NodeId> = journals.iter().map(|journal| journal.header.node).collect();
     let mut clients = Clients::new(&nodes, &journals[0].header.settings);
@@ -120,15 +120,15 @@ impl Audit {
 }
 
 impl NodeVerdict {
-    fn take(&mut self, event: Event) {
+    fn take(&mut self, event: JournalEvent) {
         match event {
-            Event::Step(step) => {
+            JournalEvent::Step(step) => {
                 self.inputs += 1;
                 let (from, _) = *self.span.get_or_insert((step.time_us, step.time_us));
                 self.span = Some((from, step.time_us));
             }
-            Event::Skipped(skipped) => self.skipped.push(skipped),
-            Event::Differs(difference) => self.difference = Some(difference),
+            JournalEvent::Skipped(skipped) => self.skipped.push(skipped),
+            JournalEvent::Differs(difference) => self.difference = Some(difference),
         }
     }
 

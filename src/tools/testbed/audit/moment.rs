@@ -6,7 +6,7 @@ use anyhow::{Context as _, Error, Result, bail, ensure};
 use dynamo_models::analyses::moment::Moment;
 use dynamo_models::scenario::{Scenario, Versioning};
 use dynamo_udp::journal::format::Header;
-use dynamo_udp::journal::run::{Event, Skipped};
+use dynamo_udp::journal::run::{JournalEvent, Skipped};
 
 /// Returns a scenario that begins with the nodes' copies of `key` after step `number`, and allows
 /// up to `faults` faults. If `is_interrupted` ends the replay early, the inner error is the number
@@ -27,17 +27,19 @@ pub fn scenario_after(
     for (at, event, _) in joined(journals, &[]) {
         let Header { node, name, .. } = &journals[at].header;
         match event {
-            Event::Step(step) => {
+            JournalEvent::Step(step) => {
                 moment.take(*node, &step.input, &step.effects, &step.writes).map_err(Error::msg)?;
                 (now, time_us) = (now + 1, step.time_us);
             }
-            Event::Skipped(Skipped { why, .. }) if !why.is_loss() => {
+            JournalEvent::Skipped(Skipped { why, .. }) if !why.is_loss() => {
                 moment.unsure.insert(*node);
             }
-            Event::Skipped(Skipped { segment, why }) => {
+            JournalEvent::Skipped(Skipped { segment, why }) => {
                 bail!("a part of {segment} is missing after step {now}: it {why}")
             }
-            Event::Differs(_) => bail!("{name} did something else than the core after step {now}"),
+            JournalEvent::Differs(_) => {
+                bail!("{name} did something else than the core after step {now}")
+            }
         }
         if is_interrupted() {
             return Ok(Err(now));

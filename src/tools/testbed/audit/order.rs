@@ -21,7 +21,7 @@ use dynamo_protocol::ids::{Key, NodeId, RequestId};
 use dynamo_protocol::message::Answer;
 use dynamo_protocol::store::Record;
 use dynamo_protocol::versions::{Context, Dot};
-use dynamo_udp::journal::replay::Step;
+use dynamo_udp::journal::replay::JournalStep;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
@@ -82,7 +82,7 @@ struct Get {
 }
 
 impl Order {
-    pub(super) fn take(&mut self, node: NodeId, line: u64, step: &Step) {
+    pub(super) fn take(&mut self, node: NodeId, line: u64, step: &JournalStep) {
         let mut past = self.nodes.remove(&node).unwrap_or_default();
         match &step.input {
             Input::Client { request, .. } => {

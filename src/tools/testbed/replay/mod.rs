@@ -57,7 +57,7 @@ pub fn replay(
             let config = trace.model.config().clone();
             follow(trace, &mut Stepped::new(config, trace.nodes() as u32, goes_back)?, watch)?;
         }
-        Venue::Udp => follow(trace, &mut udp::Cluster::new(trace, binary)?, watch)?,
+        Venue::Udp => follow(trace, &mut udp::UdpCluster::new(trace, binary)?, watch)?,
     }
     Ok(())
 }

@@ -1,5 +1,5 @@
 //! A node process that runs one step at a time (`dynamo stepped-node`). Its parent writes one JSON
-//! object per line to its standard input: first an `Opening`, then [`Step`]s. The process answers
+//! object per line to its standard input: first an `Opening`, then [`Instruction`]s. The process answers
 //! each with one `StepResult` on its standard output.
 
 use anyhow::{Context as _, Result};
@@ -10,7 +10,7 @@ use dynamo_protocol::variant::Protocol;
 use dynamo_udp::disk::Sabotage;
 use dynamo_udp::faults::FaultConfig;
 use dynamo_udp::local::Plan;
-use dynamo_udp::stepped::{Step, Stepped};
+use dynamo_udp::stepped::{Instruction, Stepped};
 use serde::{Deserialize, Serialize};
 use std::io::Write as _;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -51,7 +51,7 @@ pub fn run(protocol: Protocol) -> Result<()> {
         out.write_all(b"\n")?;
         out.flush()?;
         let (Ok((stepped, _)), Some(line)) = (&mut node, lines.next()) else { return Ok(()) };
-        let step: Step = serde_json::from_str(&line?).context("a step")?;
+        let step: Instruction = serde_json::from_str(&line?).context("a step")?;
         if let Err(error) = stepped.take(step) {
             node = Err(error);
         }

@@ -21,7 +21,7 @@ use dynamo_server::trees::WithTrees;
 use dynamo_transport::codec::Frame;
 use dynamo_udp::disk::{Disk as RealDisk, Sabotage};
 use dynamo_udp::local::NodeProcess;
-use dynamo_udp::stepped::Step;
+use dynamo_udp::stepped::Instruction;
 use std::collections::VecDeque;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -39,7 +39,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 const LOOK_EVERY: Duration = Duration::from_millis(1);
 
 /// The cluster. Dropping it kills the processes and removes their data.
-pub struct Cluster {
+pub struct UdpCluster {
     binary: PathBuf,
     /// The node processes. This field must be declared before `folder`, so that a drop kills the
     /// processes before it deletes their data.
@@ -72,10 +72,10 @@ struct Machine {
     backup: Files,
 }
 
-impl Cluster {
+impl UdpCluster {
     /// Creates a cluster for the nodes of `trace`, without starting any process. `binary` is the
     /// path of the `dynamo` program.
-    pub fn new(trace: &Trace, binary: &Path) -> Result<Cluster> {
+    pub fn new(trace: &Trace, binary: &Path) -> Result<UdpCluster> {
         let free = (Ipv4Addr::LOCALHOST, 0).into();
         let socket = || Caller::bind(free).context("cannot open a socket");
         let machine = |_| {
@@ -86,7 +86,7 @@ impl Cluster {
         // replay need not survive a power failure.
         let folder = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir());
         let scenario = trace.model.scenario();
-        Ok(Cluster {
+        Ok(UdpCluster {
             binary: binary.into(),
             folder: folder.context("cannot make a folder for the data")?,
             scenario: scenario.to_toml(),
@@ -101,7 +101,7 @@ impl Cluster {
 
     /// Injects a fault into a node's disk. The replay must detect it.
     #[must_use]
-    pub fn with_sabotage(mut self, node: NodeId, mistake: Sabotage) -> Cluster {
+    pub fn with_sabotage(mut self, node: NodeId, mistake: Sabotage) -> UdpCluster {
         self.sabotage = Some((node, mistake));
         self
     }
@@ -196,7 +196,7 @@ impl Cluster {
     }
 }
 
-impl stage::Cluster for Cluster {
+impl stage::Cluster for UdpCluster {
     fn handle(&mut self, node: NodeId, input: Input) -> Result<()> {
         if let Input::Start(start) = input {
             return self.start(node, start);
@@ -206,13 +206,13 @@ impl stage::Cluster for Cluster {
         let step = match input {
             Input::Peer { from, view, message, ambient } => {
                 self.machine(from).mailbox.send(address, &Frame::Peer { from, view, message })?;
-                Step::Receive(ambient)
+                Instruction::Receive(ambient)
             }
             Input::Client { request, ambient } => {
                 self.clients.send(address, &Frame::Request(request))?;
-                Step::Receive(ambient)
+                Instruction::Receive(ambient)
             }
-            input => Step::Handle(input),
+            input => Instruction::Handle(input),
         };
         self.order(node, &step)
     }
@@ -239,7 +239,7 @@ impl stage::Cluster for Cluster {
     }
 
     fn flush(&mut self, node: NodeId) -> Result<()> {
-        self.order(node, &Step::Flush)?;
+        self.order(node, &Instruction::Flush)?;
         if self.goes_back {
             self.machine(node).backup = read_files(&self.data(node).join(self.backed_up))?;
         }
@@ -247,7 +247,7 @@ impl stage::Cluster for Cluster {
     }
 
     fn fill(&mut self, node: NodeId, is_full: bool) -> Result<()> {
-        self.order(node, &Step::Reserve(if is_full { u64::MAX } else { 0 }))
+        self.order(node, &Instruction::Reserve(if is_full { u64::MAX } else { 0 }))
     }
 
     fn output(&mut self, waits: bool) -> Result<Option<Output>> {

@@ -18,12 +18,12 @@ pub struct Write {
     pub value: Option<Value>,
     /// The writes that the client had read, and that this write therefore replaces.
     pub read: BTreeSet<RequestId>,
-    pub outcome: Outcome,
+    pub outcome: WriteResult,
 }
 
 /// The answer that a client got to a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum WriteResult {
     Acknowledged,
     /// The outcome is unknown: the write may have been applied, or may still be applied later.
     Maybe,
@@ -72,7 +72,7 @@ pub fn judge(writes: &[Write], seen: &[Seen]) -> Wrongs {
     // unknown, was refused, or belongs to a different key.
     let readable = |id: &RequestId, key: &Key| {
         let write = &writes[*numbers.get(id)? as usize];
-        (write.outcome != Outcome::NotApplied && write.key == *key).then_some(write)
+        (write.outcome != WriteResult::NotApplied && write.key == *key).then_some(write)
     };
     let Wrongs { mut lost, mut invented, mut outlived } = Wrongs::default();
     for write in writes {
@@ -92,7 +92,7 @@ pub fn judge(writes: &[Write], seen: &[Seen]) -> Wrongs {
         let returned: Vec<history::Write> = known.iter().map(|(_, write)| *write).collect();
         let covered = history.covered_by(&returned);
         for (write, number) in writes.iter().zip(0..).filter(|(write, _)| write.key == *key) {
-            if write.outcome == Outcome::Acknowledged && !covered.contains(&number) {
+            if write.outcome == WriteResult::Acknowledged && !covered.contains(&number) {
                 lost.push(format!("{} of {key} at node {node}", write.id));
             }
         }
@@ -134,12 +134,12 @@ mod tests {
         Some(Value::from(format!("v{n}").as_str()))
     }
 
-    fn put(n: u64, read: &[u64], outcome: Outcome) -> Write {
+    fn put(n: u64, read: &[u64], outcome: WriteResult) -> Write {
         let read = read.iter().map(|n| id(*n)).collect();
         Write { id: id(n), key: Key::from("k"), value: value(n), read, outcome }
     }
 
-    fn delete(n: u64, read: &[u64], outcome: Outcome) -> Write {
+    fn delete(n: u64, read: &[u64], outcome: WriteResult) -> Write {
         Write { value: None, ..put(n, read, outcome) }
     }
 
@@ -152,7 +152,7 @@ mod tests {
         Seen { siblings: [(id(n), None)].into(), ..seen(&[]) }
     }
 
-    use Outcome::{Acknowledged, Maybe, NotApplied};
+    use WriteResult::{Acknowledged, Maybe, NotApplied};
 
     #[test]
     fn what_is_returned_or_overwritten_is_not_lost() {

@@ -1,8 +1,8 @@
 //! A client of `dynamo torture`: carries out the steps of the plan, and records what it read and
 //! wrote.
 
-use super::judge::{Outcome, Returned, Write};
-use super::plan::{Options, Step, Task};
+use super::judge::{Returned, Write, WriteResult};
+use super::plan::{LoadStep, Options, Task};
 use dynamo_models::cluster_model::hashed::fingerprint;
 use dynamo_protocol::ids::{Key, RequestId, Value};
 use dynamo_protocol::quorum::level::Count;
@@ -62,7 +62,7 @@ impl Worker {
         }
     }
 
-    pub(super) fn step(&mut self, step: Step) {
+    pub(super) fn step(&mut self, step: LoadStep) {
         if step.elsewhere {
             self.client.next_node();
         }
@@ -100,7 +100,12 @@ impl Worker {
     /// Sends a put, or a delete if `is_put` is false. `known` is the client's latest read of the
     /// key, which supplies the context. The client keeps that read afterwards, so its next write
     /// may use a stale context.
-    fn write(&mut self, step: Step, known: Option<(Context, BTreeSet<RequestId>)>, is_put: bool) {
+    fn write(
+        &mut self,
+        step: LoadStep,
+        known: Option<(Context, BTreeSet<RequestId>)>,
+        is_put: bool,
+    ) {
         let (context, read) = known.map_or((None, BTreeSet::new()), |(c, read)| (Some(c), read));
         let key = name_of(step.key);
         for _ in 0..=RETRIES {
@@ -110,14 +115,14 @@ impl Worker {
                 None => self.client.delete(&key, context.clone()),
             };
             let outcome = match &told {
-                Ok(_) => Outcome::Acknowledged,
-                Err(PutError::MaybeApplied(_)) => Outcome::Maybe,
-                Err(_) => Outcome::NotApplied,
+                Ok(_) => WriteResult::Acknowledged,
+                Err(PutError::MaybeApplied(_)) => WriteResult::Maybe,
+                Err(_) => WriteResult::NotApplied,
             };
             let result = match outcome {
-                Outcome::Acknowledged => "stored",
-                Outcome::Maybe => "maybe",
-                Outcome::NotApplied => "not-applied",
+                WriteResult::Acknowledged => "stored",
+                WriteResult::Maybe => "maybe",
+                WriteResult::NotApplied => "not-applied",
             };
             self.count(&format!("{} {result}", if is_put { "put" } else { "delete" }));
             if let Err(PutError::NobodyThere | PutError::NotSent(_)) = told {
@@ -132,7 +137,7 @@ impl Worker {
             }
             // Retry only if the outcome is unknown (`Maybe`). The client library has then switched
             // to a different node.
-            if outcome != Outcome::Maybe {
+            if outcome != WriteResult::Maybe {
                 return;
             }
         }

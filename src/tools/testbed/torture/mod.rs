@@ -31,7 +31,7 @@ use dynamo_protocol::config::Quorum;
 use dynamo_protocol::ids::{RequestId, Value};
 use dynamo_transport::status::Digests;
 use dynamo_udp::client::{Client, Recorder};
-use judge::{Outcome, Seen, Wrongs};
+use judge::{Seen, WriteResult, Wrongs};
 use load::{ClientLog, Worker};
 use plan::{Kind, Options, Outage};
 use serde::Serialize;
@@ -122,7 +122,7 @@ pub fn run(
     }
     let returned = done.iter().flat_map(|done| &done.returned).copied().collect();
     let writes: Vec<_> = done.into_iter().flat_map(|done| done.writes).collect();
-    let is_acknowledged = |write: &&judge::Write| write.outcome == Outcome::Acknowledged;
+    let is_acknowledged = |write: &&judge::Write| write.outcome == WriteResult::Acknowledged;
     run.report.acknowledged = writes.iter().filter(is_acknowledged).count();
     tell("load and faults have ended");
     let (since, addresses) = (Instant::now(), run.nodes.addresses());

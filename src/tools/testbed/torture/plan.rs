@@ -111,7 +111,7 @@ impl Options {
     }
 
     /// Returns the infinite, seeded sequence of requests for client number `client`.
-    pub fn steps(&self, client: u64) -> impl Iterator<Item = Step> + use<> {
+    pub fn steps(&self, client: u64) -> impl Iterator<Item = LoadStep> + use<> {
         let (mut dice, keys) = (self.dice(client), self.keys);
         std::iter::repeat_with(move || {
             let task = match dice.random_range(0..100) {
@@ -122,7 +122,7 @@ impl Options {
             };
             let key = dice.random_range(0..keys);
             let bytes = if dice.random_bool(0.03) { 3_000 } else { 20 };
-            Step { task, key, bytes, elsewhere: dice.random_bool(0.1) }
+            LoadStep { task, key, bytes, elsewhere: dice.random_bool(0.1) }
         })
     }
 
@@ -176,7 +176,7 @@ pub enum Kind {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Step {
+pub struct LoadStep {
     pub task: Task,
     pub key: u64,
     /// The minimum length of the value.

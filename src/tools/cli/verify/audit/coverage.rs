@@ -6,7 +6,7 @@ use crate::verify::{columns, interruptible, scenarios};
 use anyhow::Result;
 use dynamo_models::analyses::situation::{Situation, situations};
 use dynamo_models::scenario::Scenario;
-use dynamo_udp::journal::replay::Step;
+use dynamo_udp::journal::replay::JournalStep;
 use indicatif::HumanCount;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -47,7 +47,7 @@ impl Coverage {
         })
     }
 
-    pub(super) fn take(&mut self, step: &Step) {
+    pub(super) fn take(&mut self, step: &JournalStep) {
         if let Some(situation) = Situation::of(&step.input, &step.effects) {
             *self.met.entry(situation).or_default() += 1;
         }

@@ -16,8 +16,8 @@ use dynamo_proofs::refinement::Tally;
 use dynamo_protocol::words::shortened;
 use dynamo_testbed::audit::{self, Audit, ClientVerdicts, Deviation, NodeVerdict, time};
 use dynamo_text_files::private;
-use dynamo_udp::journal::replay::{Mismatch, Step};
-use dynamo_udp::journal::run::{Event, Skipped};
+use dynamo_udp::journal::replay::{JournalStep, Mismatch};
+use dynamo_udp::journal::run::{JournalEvent, Skipped};
 use dynamo_udp::journal::words;
 use indicatif::HumanCount;
 use serde_json::{Value, json};
@@ -46,7 +46,7 @@ pub(super) fn run(args: &AuditArgs) -> Result<ExitCode> {
     }
     let (mut coverage, mut number) = (args.coverage.as_deref().map(Coverage::of).transpose()?, 0);
     let audit = audit::run(&journals, !args.no_refinement, &mut |name, event| {
-        if let Event::Step(step) = event {
+        if let JournalEvent::Step(step) = event {
             number += 1;
             if args.steps {
                 say(line(number, name, step))?;
@@ -80,7 +80,7 @@ pub(in crate::verify) fn conform(folder: &Path, json: bool) -> Result<(bool, Val
     Ok((!audit.is_wrong(), if json { as_json(&audit, None) } else { as_text(&audit, None).into() }))
 }
 
-fn line(number: u64, name: &str, step: &Step) -> String {
+fn line(number: u64, name: &str, step: &JournalStep) -> String {
     let effects = step.effects.0.iter().filter_map(words::of_effect);
     let all = std::iter::once(words::of_input(&step.input)).chain(effects);
     let all: Vec<String> = all.map(|text| shortened(&text, MAX_STEP_TEXT)).collect();

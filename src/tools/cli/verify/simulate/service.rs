@@ -1,6 +1,5 @@
 //! What the clients of a simulation saw in each phase, as a table and as JSON.
 
-use super::text::percent;
 use crate::verify::columns;
 use comfy_table::presets;
 use dynamo_simulator::{Phase, Seen, Served, Sum};
@@ -106,4 +105,15 @@ fn seen_json(seen: &Seen) -> Value {
         "highest-age-ms": seen.stale.quantile(1.0),
     });
     json!({ "gets": served(&seen.gets), "puts": served(&seen.puts), "stale-gets": stale })
+}
+
+/// Formats a fraction as a percentage. A value near 0 or 1 is never rounded to `0 %` or `100 %`.
+pub(super) fn percent(share: f64) -> String {
+    match format!("{:.2} %", 100.0 * share).as_str() {
+        "0.00 %" if share > 0.0 => "< 0.01 %".into(),
+        "100.00 %" if share < 1.0 => "> 99.99 %".into(),
+        "0.00 %" => "0 %".into(),
+        "100.00 %" => "100 %".into(),
+        text => text.into(),
+    }
 }

@@ -1,5 +1,6 @@
 //! The result of a simulation as text.
 
+use super::service::percent;
 use crate::verify::{columns, refinement};
 use comfy_table::presets;
 use dynamo_protocol::words::shortened;
@@ -212,15 +213,4 @@ fn again(sum: &Sum, source: &str) -> Option<String> {
          dynamo simulate{source} --seed {seed} --shrink smaller.toml",
         seed = violation.seed,
     ))
-}
-
-/// Formats a fraction as a percentage. A value near 0 or 1 is never rounded to `0 %` or `100 %`.
-pub(super) fn percent(share: f64) -> String {
-    match format!("{:.2} %", 100.0 * share).as_str() {
-        "0.00 %" if share > 0.0 => "< 0.01 %".into(),
-        "100.00 %" if share < 1.0 => "> 99.99 %".into(),
-        "0.00 %" => "0 %".into(),
-        "100.00 %" => "100 %".into(),
-        text => text.into(),
-    }
 }
