@@ -166,7 +166,7 @@ pub enum Frame {
 }
 
 /// A short form of a `RefillPage` message: the page's objects are replaced by the last key and a
-/// hash of all objects. The receiver may already store these objects (`node/outlines.rs`).
+/// hash of all objects. The receiver may already store these objects (`node/background/outlines.rs`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outline {
     pub from: NodeId,

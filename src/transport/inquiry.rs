@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const TAG: &[u8] = b"\xffinquiry";
 
 /// Identifies the moment at which a scan began in one node's store. The scan's pages may omit the
-/// records that were created later (`node/bulk/eras.rs`).
+/// records that were created later (`node/background/bulk/eras.rs`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Horizon {
     pub era: u64,

@@ -6,7 +6,7 @@
 //! the addresses of a layout only if that layout is *near*. A layout is near if it lists this node
 //! at its real address, or lists some member at the address that this member's messages come from.
 //! A node whose present layout is not near is *away*. When the copy commits a layout change,
-//! `node/restate.rs` replaces the original's addresses, so that no near layout contains them.
+//! `node/members/restate.rs` replaces the original's addresses, so that no near layout contains them.
 //!
 //! In a cluster without secrets, the source address is the only check of a sender. A non-member may
 //! send from any address, and the answer goes to that address. The core sends a non-member the

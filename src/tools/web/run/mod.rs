@@ -164,8 +164,10 @@ pub(crate) fn open(query: &Query) -> Result<Markup, Refusal> {
             "This is not a trace file, or it is damaged: {why}. `dynamo trace NAME --save FILE` writes one."
         ))
     };
+    let files = traces.map_err(|error| refuse(&error))?;
+    let is_compared = files.iter().all(TraceFile::has_comparable_digests);
     let mut runs = Vec::new();
-    for file in traces.map_err(|error| refuse(&error))? {
+    for file in files {
         runs.push(match replay_on_core(&file) {
             Ok(run) => run,
             Err(ref mismatch @ Mismatch::OtherVersion { ref stored_steps, .. }) => {
@@ -176,10 +178,11 @@ pub(crate) fn open(query: &Query) -> Result<Markup, Refusal> {
     }
     match runs.as_slice() {
         [] => Err(refuse(&"it holds no run")),
-        [run] => Ok(html! { div data-go=(link_of_saved(run)) {} }),
+        [run] if is_compared => Ok(html! { div data-go=(link_of_saved(run)) {} }),
         _ => Ok(html! {
             div data-page {
-                h1 { "This file has " (runs.len()) " runs" }
+                h1 { "This file has " (runs.len()) @if runs.len() == 1 { " run" } @else { " runs" } }
+                @if !is_compared { p { (trace::json::DIGESTS_NOT_COMPARED) } }
                 ol {
                     @for run in &runs {
                         li { a href={ "#" (link_of_saved(run)) } {

@@ -104,7 +104,7 @@ impl Comparisons {
         None
     }
 
-    /// Begins the next batch of queued comparisons, if it is due. Returns whether it is.
+    /// Returns whether a batch of queued comparisons is due. If so, also schedules the batch after it.
     pub(crate) fn begin_batch(&mut self, base: &Base) -> bool {
         let is_due = self.deadline().is_some_and(|due| due <= base.now.at);
         if is_due {

@@ -175,8 +175,9 @@ impl Inflow {
         }
     }
 
-    /// Returns whether the core gets a comparison of Merkle trees from the member at `address`. It
-    /// does not if the link is saturated, because it would read objects that cannot be sent.
+    /// Decides whether to compare Merkle trees with the member at `address` now, and if so makes that
+    /// member the source of objects. A saturated link prevents the comparison, because the core would
+    /// read objects that cannot be sent.
     pub(crate) fn begins_comparison(&mut self, base: &Base, address: SocketAddr) -> bool {
         let has_room = !base.endpoint.is_saturated(address, base.now.at);
         if has_room {

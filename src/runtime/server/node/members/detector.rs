@@ -13,7 +13,7 @@
 //! With more than [`MAX_WATCHED`] peers, it instead starts to ping only a few silent members in
 //! each round. A member for which a request waits is then still pinged at once.
 //!
-//! Only an answer ends such a suspicion. The node pings a suspect until it answers. Suspicions
+//! Only an answer ends a suspicion. The node pings a suspect until it answers. Suspicions
 //! are not shared with other nodes.
 
 use super::distances::Distances;

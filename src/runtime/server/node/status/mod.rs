@@ -3,7 +3,7 @@
 //! | file | what it does |
 //! |---|---|
 //! | `report.rs` | builds the status and the metrics |
-//! | `health.rs` | decides whether the node is ready, and the cluster whole |
+//! | `health.rs` | decides whether the node is ready, and whether the cluster is healthy |
 //! | `examine.rs` | counts and hashes records, a few in each event-loop iteration |
 //! | `confirmations.rs` | records which ranges are equal on other owners |
 //! | `rivals.rs` | records the peers on the other side of a split |
