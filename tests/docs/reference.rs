@@ -127,7 +127,7 @@ fn the_file_of_the_simulator() {
         ("Partitions", "faults.partitions"),
         ("Every", "faults.clogs"),
         ("Slowness", "faults.slowness"),
-        ("Event", "faults.events"),
+        ("ScheduledFault", "faults.events"),
     ] {
         text += &match path.split('.').fold(&parsed, |table, key| &table[key]) {
             Value::Array(list) => keys(&source, name, &format!("`[[{path}]]`"), &list[0]),

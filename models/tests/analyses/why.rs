@@ -124,8 +124,9 @@ fn a_remedy_keeps_the_gaps_of_its_verdict() {
     let rest = format!("faults.crashes = 1\n{STALE}");
     let all = reasons(&scenario(&format!("{PAIR}, w=1"), "put k, get k", &rest), None);
     assert!(
-        all.to_string()
-            .contains("With r=2: Checks at a restart and missed heartbeats were searched"),
+        all.to_string().contains(
+            "With r=2 or r=2,w=2: Checks at a restart and missed heartbeats were searched"
+        ),
         "{all}"
     );
 }

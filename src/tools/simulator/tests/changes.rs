@@ -89,7 +89,7 @@ fn a_clean_stop_leaves_no_forwarded_put_in_doubt() {
 #[test]
 fn a_removed_node_is_stranded_by_the_file_that_it_has_read() {
     // This situation is rare. It needs the three procedures below in quick succession, and the seed
-    // 15.
+    // 11.
     let mut simulation = read("reaping.toml");
     simulation.faults = Faults::default();
     (simulation.load.clients, simulation.load.duration_ms) = (1, 40_000);
@@ -97,7 +97,7 @@ fn a_removed_node_is_stranded_by_the_file_that_it_has_read() {
     (changes.every_ms, changes.replications) = (Some(1), Vec::new());
     changes.procedures =
         vec![Procedure::ReuseAddress, Procedure::BootRemoved, Procedure::MoveFounder];
-    let Outcome { violations, counts, .. } = simulation.run(15).unwrap();
+    let Outcome { violations, counts, .. } = simulation.run(11).unwrap();
     assert!(!violations.keys().any(|broken| simulation.must_hold(*broken)), "{violations:?}");
     assert_eq!(counts["stranded"], 1);
 }

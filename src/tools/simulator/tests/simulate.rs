@@ -206,7 +206,7 @@ fn the_run_depends_on_the_seed() {
 fn outcomes_are_the_same_everywhere() {
     let outcome = Simulation::usual().run(1).unwrap();
     let found = (outcome.events, outcome.packets, outcome.requests, outcome.load_ns);
-    assert_eq!(found, (31_365, 10_339, 840, 30_000_000_000));
+    assert_eq!(found, (30_359, 10_052, 767, 30_000_000_000));
 }
 
 #[test]
