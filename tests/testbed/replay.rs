@@ -147,14 +147,15 @@ fn an_old_trace_replays_and_says_that_its_digests_were_not_compared() {
 }
 
 #[test]
-fn an_old_trace_that_the_new_format_cannot_express_is_not_overwritten() {
+fn an_old_trace_that_is_saved_over_itself_still_replays() {
     let old = include_str!("../../models/tests/traces/golden/format-2-cut-off.json");
     let file = tempfile::NamedTempFile::with_suffix(".json").unwrap();
     std::fs::write(&file, old).unwrap();
     let path = file.path().to_str().unwrap();
     let output = Command::new(BINARY).args(["trace", path, "--save", path]).output().unwrap();
-    assert_eq!(std::fs::read_to_string(&file).unwrap(), old);
-    assert_eq!(output.status.code(), Some(64), "{output:?}");
+    assert_eq!(output.status.code(), Some(0), "{output:?}");
+    let again = Command::new(BINARY).args(["trace", path]).output().unwrap();
+    assert_eq!((again.status.code(), again.stdout), (Some(0), output.stdout));
 }
 
 /// This trace from release 0.1.0 shows a split cluster. The current protocol core heals that split,

@@ -173,5 +173,8 @@ fn a_trace_of_format_2_keeps_the_effects_of_its_faults() {
     for text in files {
         let trace = replay_on_core(&TraceFile::from_json(text).unwrap()).unwrap();
         assert!(trace.model.scenario().faults.has_effects_of_format_2);
+        let saved = again(&trace);
+        assert_eq!(saved.last(), trace.last());
+        assert_eq!(TraceFile::of(&saved), TraceFile::of(&trace));
     }
 }

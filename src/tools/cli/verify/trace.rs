@@ -282,11 +282,6 @@ impl TraceArgs {
         if run.may_be_longer {
             eprintln!("This run is from a part of the model: a shorter one may exist.");
         }
-        let is_saved = self.save.is_some() || matches!(self.format, Format::Json);
-        ensure!(
-            !(is_saved && run.model.scenario().faults.has_effects_of_format_2),
-            "this run needs faults that act as in an earlier release, so it cannot be saved again; keep its file"
-        );
         if let Some(path) = &self.save {
             write(path, TraceFile::of(&run).to_json())?;
         }

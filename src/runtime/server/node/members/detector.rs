@@ -97,7 +97,7 @@ impl Detector {
     /// The members that have missed too many pings. Unlike the core's suspects, they stay in this
     /// list until they answer.
     pub(crate) fn unanswering(&self) -> impl Iterator<Item = NodeId> + '_ {
-        self.reported.iter().copied().filter(|node| self.silent.contains_key(node))
+        self.reported.iter().copied().filter(|node| self.is_silent(*node))
     }
 
     pub(crate) fn is_silent(&self, node: NodeId) -> bool {
