@@ -178,7 +178,7 @@ fn what_stateright_cannot_do_is_refused() {
     let limited = ["--engine", "stateright-bfs", "--max-states", "10"];
     let (code, stdout, _) = run(&[QUESTION, &limited].concat());
     assert_eq!(code, Some(2), "{stdout}");
-    assert!(stdout.contains("has stopped, the limit of states came first"), "{stdout}");
+    assert!(stdout.contains("has stopped, because the limit of states came first"), "{stdout}");
 }
 
 /// The totals in the printed coverage table must equal those in the JSON output.
@@ -269,7 +269,7 @@ fn memory_is_limited() {
         let flags = ["--max-memory", "1MiB", "--engine", engine];
         let (code, stdout, stderr) = run(&[QUESTION, &["--faults", "drops=2"], &flags].concat());
         assert_eq!(code, Some(2), "{engine}: {stdout}{stderr}");
-        assert!(stdout.contains("has stopped, the limit of memory came first"), "{stdout}");
+        assert!(stdout.contains("has stopped, because the limit of memory came first"), "{stdout}");
         assert!(stdout.contains("The limit of memory is 1.00 MiB; --max-memory"), "{stdout}");
     }
 }

@@ -110,7 +110,7 @@ impl ReportPrinter<'_> {
             if limit == Stopped::Interrupted.reason() && report.outcome() == Outcome::Different {
                 sentences.push("The search has stopped after an unexpected verdict.".into());
             } else {
-                sentences.push(format!("The search has stopped, {limit} came first."));
+                sentences.push(format!("The search has stopped, because {limit} came first."));
             }
         }
         sentences.extend((all > 0).then(|| method_line(report)));

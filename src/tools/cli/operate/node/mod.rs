@@ -41,9 +41,9 @@ A node that joins a running cluster has the same [cluster] and [[nodes]], and in
   address = "127.0.0.1:7401"
 Start it with --bootstrap. It serves no clients until `dynamo admin join` and `commit`.
 
-[cluster] has the settings that `dynamo cluster --help` lists. The file must keep these from the first
-start: name, n, r, w, quorum, versioning, clock-limit, strategy, partitions, tokens, placement, and
-the [[nodes]]. The others can change at any start.
+[cluster] has the settings that `dynamo cluster --help` lists. The file must keep these from the
+first start: name, n, r, w, quorum, versioning, clock-limit, strategy, partitions, tokens,
+placement, and the [[nodes]]. The others can change at any start.
 `dynamo admin replication` changes N, R and W of a running cluster; the files keep the first values.
 To change any other fixed setting, move the data to a new cluster:
   dynamo export - --node OLD | dynamo import - --node NEW
@@ -52,7 +52,7 @@ To change any other fixed setting, move the data to a new cluster:
 `metrics = "127.0.0.1:9400"` serves /metrics, /livez and /readyz.
 Other keys: listen, allow-remote, request-timeout-ms, straggler-timeout-ms, handoff-ms, retry-ms,
 exchange-ms, reap-ms, flush-ms, reserve-mib, journal, journal-mib, gossip-ms, gossip, settle-ms;
-weight and zone in [[nodes]] and [joiner]; [hosts]; for tests latency, and in [faults] loss,
+weight and zone in [[nodes]] and [joiner]; [hosts]; for tests, in [faults]: latency, loss,
 duplicate, reorder, reorder-ms, seed, until-ms.
 
 Exit codes: 0 stopped by Ctrl-C, 1 the node cannot start or go on, 64 bad usage or input.

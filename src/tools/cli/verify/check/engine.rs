@@ -177,7 +177,7 @@ impl EngineArgs {
 
 /// Returns the folder for searches that have run out of memory. The temporary folder is memory on
 /// some systems, so it serves only if the user's cache folder cannot be written.
-fn overflow_folder() -> PathBuf {
+pub(super) fn overflow_folder() -> PathBuf {
     let is_writable = |folder: &PathBuf| {
         let existing = folder.ancestors().find(|ancestor| ancestor.exists());
         existing.is_some_and(|path| path.is_dir() && access(path, Access::WRITE_OK).is_ok())

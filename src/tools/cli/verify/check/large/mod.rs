@@ -112,7 +112,9 @@ impl Large {
         let folder = match &self.spill {
             Some(folder) => folder,
             None => {
-                temporary = tempfile::TempDir::with_prefix("dynamo-states-")
+                let parent = super::engine::overflow_folder();
+                temporary = std::fs::create_dir_all(&parent)
+                    .and_then(|()| tempfile::TempDir::with_prefix_in("dynamo-states-", parent))
                     .context("cannot make a temporary folder: name one with --spill")?;
                 temporary.path()
             }
