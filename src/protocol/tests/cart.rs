@@ -28,14 +28,14 @@ fn any_cart() -> impl Strategy<Value = Contents> {
 
 proptest! {
     #[test]
-    fn order_grouping_and_repetition_do_not_matter(a in any_cart(), b in any_cart(), c in any_cart()) {
+    fn a_merge_of_carts_ignores_order_grouping_and_repetition(a in any_cart(), b in any_cart(), c in any_cart()) {
         prop_assert_eq!(&merged(&[&a, &a]), &a);
         prop_assert_eq!(merged(&[&merged(&[&a, &b]), &c]), merged(&[&merged(&[&c, &b]), &a]));
     }
 }
 
 #[test]
-fn the_stored_form_stays() {
+fn the_stored_form_of_a_cart_is_stable() {
     let mut cart = Contents::default();
     cart.add(Merge::ObservedRemove, "milk", Tag(7));
     cart.remove("milk");
@@ -46,7 +46,7 @@ fn the_stored_form_stays() {
 }
 
 #[test]
-fn other_values_are_refused() {
+fn a_value_that_is_not_a_cart_is_refused() {
     for value in ["", "milk", "[milk]", "[-milk]", "[+milk#x]", "[ +milk]", "[+milk", "[é]"] {
         assert_eq!(Contents::merged([&sibling(value.into())]), Err(NotACart), "{value}");
     }

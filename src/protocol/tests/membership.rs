@@ -245,7 +245,7 @@ fn a_change_waits_for_all_members_of_both_layouts_but_those_declared_down() {
 /// A member that was declared down during a layout change may lack some of its copies when it
 /// returns. So the membership records it as absent, unless the change removed that member.
 #[test]
-fn absent_is_who_was_declared_down_and_stays() {
+fn a_member_that_is_declared_down_and_not_removed_is_recorded_as_absent() {
     let next = layout(3).leave(NodeId(0)).unwrap();
     let proposed = Membership::founding(layout(3), &()).propose(next);
     let without = proposed.declare_down(NodeId(0)).declare_down(NodeId(1));
@@ -302,7 +302,7 @@ fn a_withdrawal_wins_over_all_that_is_proposed_and_over_nothing_that_moves() {
 /// n1 was declared down when the last layout change ended, so it is recorded as absent. A later
 /// change that is withdrawn must keep that record.
 #[test]
-fn whoever_is_absent_is_so_after_a_withdrawal() {
+fn an_absent_member_stays_absent_after_a_withdrawal() {
     let moving = Membership::founding(layout(3), &()).propose(layout(4)).advance();
     let moved = moving.declare_down(NodeId(1)).advance().advance();
     assert!(
@@ -311,7 +311,7 @@ fn whoever_is_absent_is_so_after_a_withdrawal() {
 }
 
 #[test]
-fn whoever_is_declared_down_anywhere_is_down_everywhere() {
+fn a_member_that_is_declared_down_anywhere_is_down_everywhere() {
     let proposed = Membership::founding(layout(3), &()).propose(layout(2));
     let [a, b] = [0, 1].map(|id| proposed.declare_down(NodeId(id)));
     let both = proposed.advance().declare_down(NodeId(0)).declare_down(NodeId(1));

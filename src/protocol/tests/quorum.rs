@@ -120,7 +120,7 @@ fn the_same_node_listed_twice_is_asked_once() {
 }
 
 #[test]
-fn one_that_is_asked_later_counts_like_the_others() {
+fn a_replica_that_is_asked_later_counts_like_the_others() {
     let mut tally = Tally::new(2, [0, 1].map(primary));
     tally.refuse(NodeId(0));
     assert_eq!(tally.standing(), Standing::Failed);
@@ -136,7 +136,7 @@ fn one_that_is_asked_later_counts_like_the_others() {
 }
 
 #[test]
-fn whoever_is_asked_again_keeps_its_answer_and_its_place() {
+fn a_replica_that_is_asked_again_keeps_its_answer_and_its_role() {
     let mut tally = Tally::new(2, [0, 1, 2].map(primary));
     tally.accept(NodeId(0));
     tally.refuse(NodeId(1));
@@ -179,7 +179,7 @@ fn a_fallback_counts_in_the_quorums_of_its_home() {
 }
 
 #[test]
-fn a_question_that_is_put_anew_keeps_who_has_said_yes_and_forgets_who_has_refused() {
+fn a_renewed_tally_keeps_acceptances_and_forgets_refusals() {
     let mut tally = Tally::new(2, [0, 1].map(primary));
     tally.accept(NodeId(0));
     tally.refuse(NodeId(1));
@@ -194,7 +194,7 @@ fn a_question_that_is_put_anew_keeps_who_has_said_yes_and_forgets_who_has_refuse
 }
 
 #[test]
-fn whoever_is_not_asked_anew_has_no_say() {
+fn a_renewed_tally_ignores_a_replica_that_it_does_not_ask() {
     let mut tally = Tally::new(1, [primary(0), stand_in(3, 1)]);
     tally.renew(Vec::new(), [primary(0), primary(3)]);
     tally.accept(NodeId(1));

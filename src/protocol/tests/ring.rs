@@ -33,7 +33,7 @@ fn about(actual: f64, expected: f64) -> bool {
 
 proptest! {
     #[test]
-    fn lists_are_as_defined(layout in layouts(), positions in prop::collection::vec(any::<u128>(), 32)) {
+    fn preference_lists_are_as_defined(layout in layouts(), positions in prop::collection::vec(any::<u128>(), 32)) {
         let ring = Ring::new(&layout);
         // Also check each token's position and the position just before it, to catch off-by-one
         // errors.

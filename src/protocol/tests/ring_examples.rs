@@ -40,7 +40,7 @@ fn figure_2_a_key_between_a_and_b_is_on_b_c_d() {
 }
 
 #[test]
-fn lists_are_equal_if_the_order_of_all_is() {
+fn preference_lists_with_equal_owners_differ_by_their_fallbacks() {
     let tokens = [(1, A), (2, B), (3, C), (4, A), (5, C), (6, B)];
     let ring = Ring::from_tokens(1, &tokens.map(|(at, node)| (Position(at), node))).unwrap();
     let [abc, acb] = [0, 3].map(|at| ring.preference_list_at(Position(at)));

@@ -470,7 +470,7 @@ fn clocked_objects_that_no_history_makes_are_not_admitted() {
 }
 
 #[test]
-fn what_holds_no_version_says_so() {
+fn an_empty_object_prints_as_nothing() {
     let empty = |versioning: Versioning| versioning.empty_object().to_string();
     assert_eq!(empty(Versioning::Dotted), "nothing {}");
     assert_eq!(empty(Versioning::VectorClock { limit: None }), "nothing");

@@ -29,7 +29,7 @@ fn compared(mine: &Replica, theirs: &Replica, nibbles: &[u8]) -> Comparison {
 }
 
 #[test]
-fn two_leaves_settle_it() {
+fn a_comparison_of_two_leaves_names_the_keys_that_differ() {
     let mut keys = keys_under(&[], 4);
     keys.sort();
     let [a, b, c, d] = [0, 1, 2, 3].map(|i| keys[i].clone());
@@ -42,7 +42,7 @@ fn two_leaves_settle_it() {
 }
 
 #[test]
-fn a_leaf_goes_to_the_branch() {
+fn a_replica_with_a_leaf_lets_the_replica_with_a_branch_compare() {
     let keys = keys_under(&[], 40);
     let (many, few) = (holding(&keys[..39]), holding(&keys[30..]));
     let sent_back = Comparison { descend: vec![Path::ROOT], ..NONE };
@@ -112,7 +112,7 @@ fn every_list_has_its_limit() {
 }
 
 #[test]
-fn what_no_tree_could_have_is_not_looked_at() {
+fn an_impossible_tree_node_is_not_compared() {
     let mine = holding(&keys_under(&[], 100));
     let leaf =
         |keys: &[Key]| TreeNode::Leaf(keys.iter().map(|key| (key.clone(), hash(1))).collect());

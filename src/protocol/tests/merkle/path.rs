@@ -18,7 +18,7 @@ proptest! {
     #![proptest_config(cases(3000))]
 
     #[test]
-    fn the_order_is_that_of_the_nibbles(a in nibbles(), b in nibbles()) {
+    fn paths_are_ordered_like_their_nibbles(a in nibbles(), b in nibbles()) {
         prop_assert_eq!(path(&a).cmp(&path(&b)), a.cmp(&b));
         prop_assert_eq!(path(&a).contains(&path(&b)), b.starts_with(&a));
         prop_assert_eq!(path(&a).nibbles().collect::<Vec<u8>>(), a.clone());
@@ -27,7 +27,7 @@ proptest! {
     }
 
     #[test]
-    fn the_wire_carries_it_in_one_spelling(a in nibbles(), bytes in vec(any::<u8>(), 0..24)) {
+    fn a_path_has_one_encoding(a in nibbles(), bytes in vec(any::<u8>(), 0..24)) {
         let sent = postcard::to_allocvec(&path(&a)).unwrap();
         prop_assert_eq!(postcard::from_bytes::<Path>(&sent), Ok(path(&a)));
         // An encoded path is its length followed by its nibbles as a varint, which stores 7 bits
@@ -54,7 +54,7 @@ fn no_path_is_longer_than_a_key_s() {
 }
 
 #[test]
-fn it_is_the_head_of_the_key_s_blake3() {
+fn the_path_of_a_key_is_the_start_of_its_blake3_hash() {
     // The first bytes of the hash of the empty input, from blake3's test vectors.
     assert_eq!(Path::of(&Key::from("")).to_string(), "af1349b9f5f9a1a6a0404dea36dcc949");
     assert_eq!(path(&[0, 1, 0xf]).to_string(), "01f");

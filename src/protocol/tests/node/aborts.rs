@@ -113,7 +113,7 @@ fn a_newcomer_is_waited_for_until_it_has_heard_of_the_change() {
 /// cancelled and a completed change give the same version number. The node must still notice the
 /// difference, and fetch the data that it lacks.
 #[test]
-fn whoever_has_missed_a_change_does_not_take_it_for_a_withdrawn_one() {
+fn a_node_that_has_missed_a_change_does_not_take_it_for_a_withdrawn_one() {
     let mut town = ghost();
     let moved = town.membership(0).advance().advance().advance();
     town.take(0, Input::Operator(ABORT));
@@ -123,7 +123,7 @@ fn whoever_has_missed_a_change_does_not_take_it_for_a_withdrawn_one() {
 }
 
 #[test]
-fn whoever_was_declared_down_may_be_waited_for_again() {
+fn a_member_that_was_declared_down_may_be_awaited_again() {
     let mut town = ghost();
     refuses(&town, 0, &up(1), &CommandError::NotDown(NodeId(1)));
     town.take(0, Input::Operator(down(1)));
@@ -196,7 +196,7 @@ fn a_newcomer_takes_over_the_addresses_that_the_members_know() {
 /// A withdrawal (the cancellation of a layout change) goes through only the first two of the three
 /// stages of a change. So a membership with a withdrawal in the third stage, `Reading`, is invalid.
 #[test]
-fn a_withdrawal_that_is_read_from_does_not_fit() {
+fn a_withdrawal_in_the_reading_stage_is_invalid() {
     let mut town = ghost();
     town.take(0, Input::Operator(ABORT));
     let proposed = town.membership(0);

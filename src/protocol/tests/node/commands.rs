@@ -124,7 +124,7 @@ fn only_a_member_of_a_cluster_with_a_layout_obeys() {
 }
 
 #[test]
-fn down_is_only_who_is_waited_for() {
+fn only_an_awaited_member_can_be_declared_down() {
     let mut town = three();
     refuses(&mut town, 0, down(2), &CommandError::NoChange(NodeId(2)));
     town.order(0, vec![Step::Leave(NodeId(2))]);
@@ -137,7 +137,7 @@ fn down_is_only_who_is_waited_for() {
 /// For each key, operators may declare at most W-1 current owners and at most W-1 future owners
 /// down. In addition, fewer than half of all members may be declared down.
 #[test]
-fn down_are_at_most_so_many_that_nothing_can_be_lost() {
+fn fewer_than_w_owners_of_a_key_can_be_declared_down() {
     let mut town = three();
     town.order(0, vec![join(3)]);
     town.take(0, Input::Operator(down(1)));

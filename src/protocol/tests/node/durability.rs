@@ -127,7 +127,7 @@ fn in_one_durable_mode_exactly_one_other_replica_writes_durably() {
 }
 
 #[test]
-fn the_durable_one_is_no_suspect() {
+fn the_replica_that_writes_durably_is_not_a_suspect() {
     let setup = Setup { nodes: 5, ..USUAL }.sloppy().writing(OneDurable);
     let mut n0 = setup.node(0);
     n0.ask(get(9));

@@ -36,14 +36,14 @@ fn nothing() -> Message {
 }
 
 #[test]
-fn so_many_roots_are_compared() {
+fn the_roots_in_one_message_are_limited() {
     let mut n1 = COMPARING.node(1);
     assert_eq!(sent(&n1.hear(0, roots(MAX_ROOTS))).len(), 1, "the roots differ");
     assert_eq!(n1.hear(0, roots(MAX_ROOTS + 1)), ignored(Ignored::Stale));
 }
 
 #[test]
-fn whoever_keeps_no_trees_compares_nothing() {
+fn a_node_without_trees_compares_nothing() {
     let mut n1 = USUAL.node(1);
     assert_eq!(n1.hear(0, roots(1)), ignored(Ignored::Stale));
     assert_eq!(n1.hear(0, nothing()), ignored(Ignored::Stale));
@@ -51,7 +51,7 @@ fn whoever_keeps_no_trees_compares_nothing() {
 
 /// Anti-entropy compares a range only if both nodes own that range.
 #[test]
-fn who_does_not_store_the_keys_of_a_range_compares_none() {
+fn a_node_does_not_compare_a_range_that_it_does_not_store() {
     let four = Setup { nodes: 4, ..COMPARING };
     let (config, key) = (four.config(), Key::from(KEY));
     let list = config.ring().preference_list(&key);
@@ -82,7 +82,7 @@ fn swapped(objects: usize, bytes: usize) -> usize {
 }
 
 #[test]
-fn so_many_bytes_are_swapped_at_a_time() {
+fn the_bytes_in_one_swap_are_limited() {
     assert_eq!(swapped(3, MAX_BATCH_BYTES / 2), 3, "two of them are just as many as may be");
     assert_eq!(swapped(3, MAX_BATCH_BYTES / 2 + 1), 2);
     assert_eq!(swapped(2, MAX_BATCH_BYTES + 1), 1, "a single one may exceed it");

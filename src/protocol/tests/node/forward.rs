@@ -43,7 +43,7 @@ fn an_owner_coordinates_a_forwarded_put_and_answers_the_forwarder() {
 }
 
 #[test]
-fn suspects_come_last() {
+fn a_put_is_forwarded_to_a_suspect_last() {
     let mut n3 = USUAL.node(3);
     n3.ask(put(1, "a"));
     let effects = n3.fire(Timer::Request(id(1)));

@@ -289,7 +289,7 @@ fn offered(host: &mut Host) -> usize {
 }
 
 #[test]
-fn so_many_hints_are_offered_at_a_time() {
+fn the_hints_in_one_handoff_are_limited() {
     assert_eq!(offered(&mut with_hints(HANDOFF_BATCH, 1)), HANDOFF_BATCH);
     let mut n1 = with_hints(HANDOFF_BATCH + 1, 1);
     let offers = sent(&n1.fire(HANDOFF));
@@ -303,7 +303,7 @@ fn so_many_hints_are_offered_at_a_time() {
 }
 
 #[test]
-fn so_many_bytes_are_offered_at_a_time() {
+fn the_bytes_in_one_handoff_are_limited() {
     assert_eq!(offered(&mut with_hints(2, MAX_BATCH_BYTES / 2)), 2);
     assert_eq!(offered(&mut with_hints(2, MAX_BATCH_BYTES / 2 + 1)), 1);
     assert_eq!(offered(&mut with_hints(2, MAX_BATCH_BYTES + 1)), 1, "a single one may exceed it");

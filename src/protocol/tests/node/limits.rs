@@ -47,7 +47,7 @@ fn put_to_key(client: u64, value_bytes: usize) -> Request {
 }
 
 #[test]
-fn keys() {
+fn the_length_of_a_key_is_limited() {
     let n0 = Setup { w: 1, ..USUAL }.node(0);
     assert_eq!(both_answers(&n0, put_of(MAX_KEY_BYTES, 1)), [ok(), ok()]);
     let too_long = refusal(Refusal::KeyTooLong);
@@ -67,7 +67,7 @@ fn keys() {
 }
 
 #[test]
-fn values() {
+fn the_size_of_a_value_is_limited() {
     let n0 = Setup { w: 1, ..USUAL }.node(0);
     assert_eq!(both_answers(&n0, put_of(1, MAX_VALUE_BYTES)), [ok(), ok()]);
     let too_long = refusal(Refusal::ValueTooLong);
@@ -83,7 +83,7 @@ fn context(actors: usize) -> Context {
 }
 
 #[test]
-fn contexts() {
+fn the_size_of_a_context_is_limited() {
     let n0 = Setup { w: 1, ..USUAL }.node(0);
     let over = |actors| write(1, Some(context(actors)), Some("a"));
     // The largest allowed context is one entry below the limit, because the coordinator adds its
@@ -149,7 +149,7 @@ fn the_highest_context_that_a_client_can_invent_leaves_the_key_writable() {
 }
 
 #[test]
-fn siblings() {
+fn the_siblings_of_a_key_are_limited() {
     let mut n0 = alone();
     for client in 1..=MAX_SIBLINGS as u64 {
         assert_eq!(answers(&n0.ask(put(client, "a"))), [ok()]);
@@ -163,7 +163,7 @@ fn siblings() {
 }
 
 #[test]
-fn objects() {
+fn the_size_of_an_object_is_limited() {
     let mut n0 = alone();
     let put = put_to_key;
     let pieces = (MAX_OBJECT_BYTES / MAX_VALUE_BYTES) as u64;
@@ -198,7 +198,7 @@ fn full_of_gets() -> Host {
 }
 
 #[test]
-fn requests_in_flight() {
+fn the_requests_in_flight_are_limited() {
     let mut n0 = full_of_gets();
     let busy = refusal(Refusal::Busy);
     let next = MAX_IN_FLIGHT as u64 + 1;
@@ -211,7 +211,7 @@ fn requests_in_flight() {
 /// An unfinished get keeps the copies that it has received in memory. The node must refuse further
 /// requests before such copies exhaust its memory.
 #[test]
-fn bytes_in_flight() {
+fn the_bytes_in_flight_are_limited() {
     let mut n0 = USUAL.node(0);
     n0.ask(put_to_key(70_000, MAX_VALUE_BYTES));
     let most = (MAX_IN_FLIGHT_BYTES / MAX_VALUE_BYTES) as u64;

@@ -41,7 +41,7 @@ fn a_start_sets_a_timer_for_every_other_member() {
 }
 
 #[test]
-fn whoever_agrees_says_so_if_asked() {
+fn a_node_with_the_same_layouts_answers_gossip_only_if_asked() {
     let mut town = two();
     let same = town.founding();
     let effects = town.hear_here(0, 1, gossip(&same, true, true));
@@ -50,7 +50,7 @@ fn whoever_agrees_says_so_if_asked() {
 }
 
 #[test]
-fn whoever_knows_something_else_tells_it_unless_the_other_has_come_farther() {
+fn a_node_with_other_layouts_sends_them_unless_its_peer_is_ahead() {
     let mut town = two();
     let mine = town.founding();
     let proposed = mine.propose(layout(1, 3));
@@ -106,7 +106,7 @@ fn requests_are_served_while_a_change_is_only_proposed() {
 }
 
 #[test]
-fn a_stranger_that_is_behind_is_told_and_no_other() {
+fn a_non_member_gets_the_layout_only_if_it_is_behind() {
     let mut town = two();
     let old = town.founding();
     let next = old.propose(layout(1, 1)).advance().advance().advance();
@@ -133,7 +133,7 @@ fn a_member_hears_from_strangers_about_later_layouts() {
 }
 
 #[test]
-fn whoever_is_no_member_hears_from_anybody_how_to_become_one() {
+fn a_non_member_takes_a_layout_that_adds_it_from_any_node() {
     let mut town = two();
     let next = town.founding().propose(layout(1, 3));
     let read = town.hear(2, 9, next.view(), read_for(7));
@@ -241,7 +241,7 @@ fn nobody_goes_on_before_it_has_heard_from_everybody() {
 }
 
 #[test]
-fn what_was_confirmed_is_asked_again_after_a_restart() {
+fn a_restarted_node_awaits_all_confirmations_again() {
     let mut town = two();
     town.order(0, vec![Step::Join(member(2))]);
     let proposed = town.membership(0);
@@ -262,7 +262,7 @@ fn another_layout_of_the_same_version_is_not_believed() {
 /// n1 completes a layout change normally. Meanwhile an operator tells n0 that n1 is down, so n0
 /// completes the same change without n1.
 #[test]
-fn two_that_end_a_change_with_and_without_a_node_agree_whoever_is_told_first() {
+fn nodes_that_end_a_change_with_and_without_a_member_agree_in_either_order() {
     let mut town = Town::new((2, 1, 2), 3, 3);
     let next = town.founding().current().leave(NodeId(2)).unwrap();
     let reading = town.founding().propose(next).advance().advance();

@@ -189,7 +189,7 @@ fn a_get_under_way_begins_anew_in_other_layouts() {
 /// n1 does not know the new layout when the coordinator n0 sends it a put. n0 must send the put
 /// again after n1 has learned the layout.
 #[test]
-fn whoever_was_behind_is_asked_again() {
+fn a_replica_that_was_behind_gets_the_put_again() {
     let mut scene = usual();
     scene.town.tell(0, 1, &scene.moving);
     scene.town.ask(0, scene.put(1));
@@ -272,7 +272,7 @@ fn what_is_merged_is_enough_once_the_owner_that_is_missing_is_declared_down() {
 }
 
 #[test]
-fn whoever_gains_nothing_is_whole_all_the_time() {
+fn a_node_that_gains_no_keys_does_not_refill() {
     let mut scene = usual();
     let next = scene.founding.current().rezone(NodeId(0), Some("here".into())).unwrap();
     let elsewhere = scene.founding.propose(next).advance();
@@ -284,7 +284,7 @@ fn whoever_gains_nothing_is_whole_all_the_time() {
 /// The layout change ended without n2, so n2 owns keys that it does not store. It must fetch them
 /// before it answers reads (museum bug E3, CASSANDRA-15439).
 #[test]
-fn whoever_has_missed_a_change_fetches_everything() {
+fn a_node_that_has_missed_a_change_fetches_everything() {
     let mut scene = usual();
     scene.town.tell(2, 1, &scene.moved);
     assert!(scene.town.node(2).is_refilling());
@@ -351,7 +351,7 @@ fn a_hint_of_a_key_that_the_fallback_owns_becomes_its_copy() {
 }
 
 #[test]
-fn whoever_leaves_has_not_done_before_its_hints_are_gone() {
+fn a_leaving_node_finishes_only_after_its_hints_are_gone() {
     let mut scene = scene_of((1, 1, 1), Quorum::Sloppy, &[1], &[1]);
     scene.replicate(0, 1, Some(1));
     let without_n0 = scene.founding.current().leave(NodeId(0)).unwrap();
@@ -373,7 +373,7 @@ fn whoever_leaves_has_not_done_before_its_hints_are_gone() {
 /// A leaving node has a hint for an owner that is declared down. The node gives the hint to the
 /// key's other owner instead of waiting.
 #[test]
-fn whoever_leaves_gives_another_owner_what_it_keeps_for_one_that_is_declared_down() {
+fn a_leaving_node_gives_the_hints_for_a_down_owner_to_another_owner() {
     let town = Town::of((2, 1, 2), 3, 3, Quorum::Sloppy);
     let founding = town.founding();
     let without_n0: Layout = founding.current().leave(NodeId(0)).unwrap();

@@ -173,7 +173,7 @@ fn between_the_last_answer_and_the_next_question_lies_a_whole_delay() {
 }
 
 #[test]
-fn an_owner_says_yes_only_if_it_holds_exactly_this() {
+fn an_owner_agrees_only_if_it_holds_exactly_the_tombstone() {
     assert!(agrees(&mut owner(1), First));
     let (older, _) = deleted();
     let mut n1 = reaping().node(1);
@@ -187,7 +187,7 @@ fn an_owner_says_yes_only_if_it_holds_exactly_this() {
 /// A node that holds a hint for the key does not agree to remove the tombstone (guards against
 /// museum bugs B1, B3 and B6).
 #[test]
-fn a_hint_prevents_it() {
+fn a_hint_prevents_reaping() {
     let (older, _) = deleted();
     let mut n3 = reaping().node(3);
     n3.hear(2, replicate_as(1, older.clone(), Some(1)));
@@ -203,7 +203,7 @@ fn a_hint_prevents_it() {
 }
 
 #[test]
-fn a_get_under_way_prevents_it() {
+fn a_get_under_way_prevents_reaping() {
     let setup = Setup { read_repair: ReadRepair::Async, ..reaping() };
     let mut n3 = setup.node(3);
     n3.ask(get(1));
@@ -215,7 +215,7 @@ fn a_get_under_way_prevents_it() {
 }
 
 #[test]
-fn an_object_that_passes_by_between_the_rounds_prevents_it() {
+fn an_object_that_passes_by_between_the_rounds_prevents_reaping() {
     let (older, _) = deleted();
     let handoff = |object| Message::SameLayout(SameLayout::Handoff { key: KEY.into(), object });
     let swap =
@@ -245,7 +245,7 @@ fn an_object_that_passes_by_between_the_rounds_prevents_it() {
 }
 
 #[test]
-fn a_hint_that_comes_and_goes_between_the_rounds_prevents_it() {
+fn a_hint_that_comes_and_goes_between_the_rounds_prevents_reaping() {
     let (older, _) = deleted();
     let mut n3 = reaping().node(3);
     assert!(agrees(&mut n3, First));
@@ -256,7 +256,7 @@ fn a_hint_that_comes_and_goes_between_the_rounds_prevents_it() {
 }
 
 #[test]
-fn a_get_between_the_rounds_that_has_seen_something_else_prevents_it() {
+fn a_get_that_sees_another_version_between_the_rounds_prevents_reaping() {
     let (older, _) = deleted();
     for (copy, prevents) in [(Some(older), true), (Some(tombstone()), false), (None, false)] {
         let mut n3 = reaping().node(3);
@@ -269,7 +269,7 @@ fn a_get_between_the_rounds_that_has_seen_something_else_prevents_it() {
 }
 
 #[test]
-fn a_restart_between_the_rounds_prevents_it() {
+fn a_restart_between_the_rounds_prevents_reaping() {
     for id in [1, 3] {
         let mut host = cluster(reaping()).swap_remove(id);
         assert!(agrees(&mut host, First));
@@ -343,7 +343,7 @@ fn only_a_tombstone_that_is_still_there_is_removed() {
 }
 
 #[test]
-fn nobody_can_be_made_to_forget_a_value() {
+fn a_request_to_reap_never_removes_a_value() {
     let mut n1 = reaping().node(1);
     let value = object_of(USUAL, 2, 7, "b");
     n1.hear(2, repair(value.clone()));
@@ -417,7 +417,7 @@ fn to(effects: &[Effect], to: u64) -> Message {
 /// the first voting request must not make the node forget that version. All messages in this test
 /// arrive within the delay between two voting rounds.
 #[test]
-fn a_repeated_question_does_not_hide_what_has_moved() {
+fn a_repeated_request_for_votes_does_not_hide_an_older_version() {
     let settings = Settings { quorum: Quorum::Sloppy, ..reaping().settings };
     let read_repair = ReadRepair::Blocking;
     let mut hosts = cluster(Setup { nodes: 5, settings, read_repair, ..reaping() });

@@ -38,7 +38,7 @@ fn agreed(effects: &[Effect]) -> usize {
 }
 
 #[test]
-fn so_many_tombstones_are_asked_about_at_a_time() {
+fn the_tombstones_in_one_vote_are_limited() {
     let mut n3 = reaping().node(3);
     assert_eq!(agreed(&n3.hear(0, many(0, MAX_VOTE))), MAX_VOTE);
     assert_eq!(n3.hear(0, many(0, MAX_VOTE + 1)), ignored(Ignored::Stale));
@@ -103,7 +103,7 @@ fn when_all_tombstones_are_gone_no_turn_is_remembered() {
 /// A node tracks at most `MAX_WATCHED` tombstones that other nodes want to remove. Here many owners
 /// ask n0 at the same time, about more tombstones than that. n0 owns none of the keys.
 #[test]
-fn so_many_tombstones_are_watched_at_a_time() {
+fn the_tombstones_that_a_node_watches_are_limited() {
     let reapers = MAX_WATCHED / MAX_VOTE + 2;
     let settings = Settings { n: 1, r: 1, w: 1, reap: true, ..PLAIN };
     let config = Arc::new(Config::new(settings, spread_ring(reapers as u64)).unwrap());
@@ -140,7 +140,7 @@ fn spread_ring(nodes: u64) -> Ring {
 }
 
 #[test]
-fn what_a_reaper_has_given_up_is_forgotten() {
+fn a_node_stops_watching_the_tombstones_of_an_abandoned_vote() {
     let mut n3 = reaping().node(3);
     // Simulate an n0 that restarts after each request for votes, and so never finishes a vote. n3
     // must drop the tombstones of the earlier requests, or it would reach `MAX_WATCHED`.

@@ -75,7 +75,7 @@ fn counts(host: &mut Host) -> bool {
 }
 
 #[test]
-fn it_asks_all_its_neighbours_for_what_they_hold() {
+fn a_refilling_node_asks_all_its_neighbours_for_their_copies() {
     let (mut n0, effects) = Setup { nodes: 5, ..USUAL }.amnesiac(0, LIFE);
     let all = [1, 2, 3, 4].map(|peer| (exchange(peer), Delay::Exchange));
     assert_eq!(timers(&effects), all);
@@ -85,7 +85,7 @@ fn it_asks_all_its_neighbours_for_what_they_hold() {
 }
 
 #[test]
-fn it_takes_writes_and_answers_no_reads() {
+fn a_refilling_node_takes_writes_and_answers_no_reads() {
     let mut n0 = lost(2);
     assert_eq!(sent(&n0.hear(1, replicate(1, object(1, "a")))), [(1, replicated(1))]);
     assert_eq!(n0.values(), ["a"]);
@@ -97,7 +97,7 @@ fn it_takes_writes_and_answers_no_reads() {
 }
 
 #[test]
-fn what_it_holds_does_not_count_in_its_own_gets() {
+fn the_copy_of_a_refilling_node_does_not_count_in_its_own_gets() {
     let mut n0 = lost(2);
     n0.hear(1, repair(object(1, "a")));
     assert_eq!(receivers(&n0.ask(get(1))), [1, 2]);
@@ -123,7 +123,7 @@ fn a_get_does_not_count_a_refilling_node() {
 }
 
 #[test]
-fn with_w_2_it_counts_after_both_others() {
+fn with_w_2_a_refilling_node_counts_after_it_has_merged_both_other_owners() {
     let mut n0 = lost(2);
     n0.fire(exchange(1));
     let effects = n0.hear(1, page(&[(KEY, object(1, "a"))]));
@@ -153,7 +153,7 @@ fn all_other_owners_are_merged_before_copies_count() {
 }
 
 #[test]
-fn the_same_other_twice_is_one_other() {
+fn a_repeated_last_page_does_not_count_as_a_second_owner() {
     let mut n0 = lost(2);
     n0.hear(1, page(&[]));
     assert_eq!(n0.hear(1, page(&[])), ignored(Ignored::Stale));
@@ -246,7 +246,7 @@ fn pages_of_an_earlier_life_are_ignored() {
 }
 
 #[test]
-fn what_others_cannot_own_or_read_is_not_merged() {
+fn a_page_with_a_long_key_or_another_versioning_is_not_merged() {
     let long = "k".repeat(MAX_KEY_BYTES + 1);
     let mut n0 = lost(3);
     let before = n0.node.clone();
@@ -300,7 +300,7 @@ fn in_refill(losses: u32, page: Message) -> Message {
 /// that n0 and n1 both lose their disks, and a put survives only on n2. If n2 received that put
 /// after it had sent its data to n0, n0 gets the put only by fetching again.
 #[test]
-fn whoever_hears_of_another_lost_disk_fetches_from_all_others_again() {
+fn a_refilling_node_that_hears_of_another_lost_disk_fetches_from_all_again() {
     let mut n0 = lost(3);
     let stale = page(&[]);
     n0.hear(2, stale.clone());
@@ -336,7 +336,7 @@ fn a_disk_that_is_lost_once_more_is_news() {
 }
 
 #[test]
-fn one_that_is_whole_again_is_merged_like_any_other() {
+fn a_peer_that_has_refilled_its_lost_disk_is_merged_like_any_other() {
     let mut n0 = lost(3);
     let page_of_n1 = page_of_lost(asked(&mut n0, 1), 4, &[0, 2]);
     n0.hear(2, page(&[]));
@@ -421,7 +421,7 @@ fn pages(host: &mut Host, asker: u64) -> Vec<(usize, Option<Key>)> {
 }
 
 #[test]
-fn so_many_objects_make_a_page() {
+fn the_objects_in_a_page_are_limited() {
     let full = MAX_PAGE_OBJECTS;
     assert_eq!(pages(&mut holding(3, full, 1), 0), [(full, None)]);
     let two = [(full, Some(name(full - 1))), (1, None)];
@@ -429,7 +429,7 @@ fn so_many_objects_make_a_page() {
 }
 
 #[test]
-fn so_many_bytes_make_a_page() {
+fn the_bytes_in_a_page_are_limited() {
     // The byte limit also counts each object's key and version, so subtract their size.
     let sample = (name(0), object_of(USUAL, 1, 1, &"v".repeat(100_000)));
     let half = MAX_PAGE_BYTES / 2 - (postcard::to_allocvec(&sample).unwrap().len() - 100_000);
@@ -442,7 +442,7 @@ fn so_many_bytes_make_a_page() {
 /// When a peer fetches its data, a node scans at most `MAX_PAGE_RECORDS` records for one page, even
 /// if the page stays empty. The pages here are empty because n4 and n1 share no key.
 #[test]
-fn so_many_records_are_looked_at_for_a_page() {
+fn the_records_that_are_read_for_a_page_are_limited() {
     let full = MAX_PAGE_RECORDS;
     assert_eq!(pages(&mut holding(5, full, 1), 4), [(0, None)]);
     assert_eq!(pages(&mut holding(5, full + 1, 1), 4), [(0, Some(name(full - 1))), (0, None)]);
@@ -491,7 +491,7 @@ fn with_anti_entropy_exchanges_go_on_afterwards() {
 }
 
 #[test]
-fn pages_and_what_asks_for_them_read_well() {
+fn pages_and_their_requests_print_readably() {
     let page_of_one = page(&[("k", object(1, "v"))]);
     assert_eq!(pull(None).to_string(), "pull");
     assert_eq!(page_from(None, None).to_string(), "page");

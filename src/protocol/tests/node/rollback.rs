@@ -56,7 +56,7 @@ fn life(host: &Host) -> Incarnation {
 }
 
 #[test]
-fn it_serves_nobody_before_all_have_answered() {
+fn a_restarted_node_serves_nobody_before_all_neighbours_have_answered() {
     let mut n0 = restarted(used());
     assert_eq!(answers(&n0.ask(put(1, "b"))), [Answer::Refused(Refusal::Busy)]);
     assert_eq!(sent(&n0.hear(1, read_for(2))), [(1, ask())], "n1 is there: it is asked again");
@@ -131,7 +131,7 @@ fn in_doubt() -> Host {
 }
 
 #[test]
-fn it_goes_on_without_the_silent_but_in_doubt() {
+fn a_restarted_node_serves_in_doubt_if_a_neighbour_stays_silent() {
     let mut n0 = in_doubt();
     let effects = n0.ask(put(1, "b"));
     let object = n0.copy().expect("it is stored");
@@ -192,7 +192,7 @@ fn doubt_outlives_a_restart() {
 /// reply with the new membership (`News`). The node must not respond with another query, or the
 /// nodes would loop forever.
 #[test]
-fn news_bring_no_further_question() {
+fn a_node_does_not_answer_news_with_another_rollback_query() {
     let mut town = Town::new((2, 2, 2), 2, 2);
     town.restart(0);
     assert_eq!(sent(&town.hosts[0].take(verify())), [(1, ask())]);
@@ -287,7 +287,7 @@ fn a_founded_node_that_others_know_has_lost_its_disk() {
 /// With N=1 a node shares no keys with any neighbour, so it asks all members for its rollback
 /// counter.
 #[test]
-fn without_neighbours_it_asks_all_members() {
+fn a_restarted_node_without_neighbours_asks_all_members() {
     let setup = Setup { nodes: 3, n: 1, r: 1, w: 1, ..USUAL };
     let mut n0 = setup.node(0).crashed();
     assert_eq!(sent(&n0.take(verify())), [(1, ask()), (2, ask())]);

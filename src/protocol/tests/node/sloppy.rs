@@ -205,7 +205,7 @@ fn a_node_that_answers_twice_as_what_it_stands_in_for_counts_once() {
 /// At each timeout, the coordinator asks one new fallback for each missing owner. Here n0 asks n3
 /// and n4 in place of n1 and n2, and these fallbacks do not answer either.
 #[test]
-fn each_missing_replica_is_asked_for_once_each_time() {
+fn each_timeout_asks_one_fallback_for_each_missing_replica() {
     let mut n0 = Setup { w: 3, ..SLOPPY }.sloppy().node(0);
     n0.ask(put(1, "a"));
     assert_eq!(homes(&n0.fire(timer(1))), [(3, Some(1)), (4, Some(2))]);
@@ -226,7 +226,7 @@ fn where_a_fallback_has_answered_no_second_one_is_asked() {
 }
 
 #[test]
-fn one_missing_replica_is_one_more_node_each_time() {
+fn each_timeout_asks_the_next_fallback_for_the_same_missing_replica() {
     let setup = Setup { nodes: 7, n: 2, w: 2, ..USUAL }.sloppy();
     let mut n0 = setup.node(0);
     n0.ask(put(1, "a"));
