@@ -22,7 +22,6 @@ pub use replication::Replication;
 pub use strategy::{Member, Strategy};
 
 use crate::ids::{Key, NodeId};
-use crate::settings::Settings;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use position::EqualPartitions;
@@ -98,12 +97,6 @@ impl Ring {
     /// N: the number of owners of each key.
     pub fn n(&self) -> u8 {
         self.lists.nodes.n as u8
-    }
-
-    /// Returns the N, R and W of this ring. They come from `settings`, unless an operator has
-    /// changed them.
-    pub fn replication(&self, settings: &Settings) -> Replication {
-        self.replication.unwrap_or(Replication::of(settings))
     }
 
     /// Whether `node` is a member.

@@ -14,7 +14,6 @@
 //!   so R of them could answer a get by themselves (`node/base/rings.rs`).
 
 use super::LayoutError;
-use crate::settings::Settings;
 use core::fmt;
 use serde::{Deserialize, Serialize};
 
@@ -30,16 +29,6 @@ pub struct Replication {
 }
 
 impl Replication {
-    /// The N, R and W of `settings`.
-    pub fn of(&Settings { n, r, w, .. }: &Settings) -> Replication {
-        Replication { n, r, w }
-    }
-
-    /// Returns `settings` with its N, R and W replaced by those of `self`.
-    pub fn over(self, settings: &Settings) -> Settings {
-        Settings { n: self.n, r: self.r, w: self.w, ..*settings }
-    }
-
     /// Checks that R and W are between 1 and N.
     pub fn check(self) -> Result<(), LayoutError> {
         if [self.r, self.w].iter().all(|size| (1..=self.n).contains(size)) {

@@ -7,6 +7,7 @@
 
 mod given;
 mod promises;
+mod replication;
 mod table;
 
 pub use crate::quorum::level::Quorum;
