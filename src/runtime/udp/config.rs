@@ -4,8 +4,8 @@
 //! the files of all nodes, and must never change. Later membership changes do not appear in them:
 //! the nodes store those on their disks.
 
-use super::config_file::ConfigFile;
 use super::faults::FaultConfig;
+use super::first_layout::FirstLayout;
 use super::host_names::{self, UNRESOLVED};
 use anyhow::{Result, anyhow, bail, ensure};
 use dynamo_client::wire::resolve;
@@ -15,7 +15,6 @@ use dynamo_protocol::ring::Member;
 use dynamo_protocol::variant::Protocol;
 use dynamo_server::cluster::ClusterTable;
 use dynamo_server::delays::Lengths;
-use dynamo_server::file::BadFile;
 use dynamo_server::gossip::Pace;
 use dynamo_server::node::About;
 use dynamo_transport::encryption::{Role, Secrets};
@@ -24,7 +23,7 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 /// The smallest allowed `reap-ms`. Tombstone removal assumes that no message is in flight for
@@ -156,18 +155,6 @@ impl<Id> MemberConfig<Id> {
 }
 
 impl NodeConfig {
-    /// Reads and checks a configuration file, and resolves its host names.
-    #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
-    pub fn read(file: &Path) -> Result<NodeConfig, BadFile> {
-        NodeConfig::read_allowing(file, false)
-    }
-
-    /// Like `read`. With `remote`, acts as if the file had `allow-remote = true`.
-    #[inline]
-    pub(crate) fn read_allowing(file: &Path, remote: bool) -> Result<NodeConfig, BadFile> {
-        ConfigFile::read(file, remote)?.resolve_and_finish()
-    }
-
     /// Reads the file named by `secrets`, if any. The file must hold member secrets, not just
     /// client secrets.
     pub fn read_secrets(&self) -> Result<Option<Secrets>> {
@@ -237,9 +224,13 @@ impl NodeConfig {
     pub fn protocol(&self) -> Result<Config> {
         self.cluster.check(&self.founders())?;
         let ClusterTable { name, settings, .. } = &self.cluster;
-        let config =
-            Config::founded_as(name.as_deref(), *settings, crate::first_layout::of(self)?)?;
+        let layout = self.first_layout().get()?;
+        let config = Config::founded_as(name.as_deref(), *settings, layout)?;
         Ok(config.running(&self.protocol))
+    }
+
+    pub(super) fn first_layout(&self) -> FirstLayout<'_> {
+        FirstLayout { cluster: &self.cluster, founders: self.founders(), folder: &self.data }
     }
 
     /// The timeouts and intervals.
@@ -350,7 +341,7 @@ fn within(name: &str, value: u64, least: u64, most: u64) -> Result<()> {
     Ok(())
 }
 
-/// Deserialises the address of a member. Normally it is an IP address, because [`ConfigFile`]
+/// Deserialises the address of a member. Normally it is an IP address, because `ConfigFile`
 /// replaces host names before parsing. A host name arrives here only if another program
 /// deserialises the configuration directly. If that name does not resolve, the result is
 /// `UNRESOLVED`.
@@ -371,21 +362,6 @@ fn is<const DEFAULT: u64>() -> u64 {
 
 fn one() -> u32 {
     1
-}
-
-/// Rewrites `id = n7` to `id = 7` in the text of a configuration file. Operators may copy the first
-/// form from `dynamo admin status`.
-pub(super) fn with_plain_ids(text: &str) -> String {
-    let plain = |line: &str| {
-        let (name, value) = line.split_once('=')?;
-        let quotes = ['"', '\''];
-        let digits = value.trim_start().trim_start_matches(quotes).strip_prefix('n')?;
-        let end = digits.find(|char: char| !char.is_ascii_digit()).unwrap_or(digits.len());
-        let rest = digits[end..].trim_start_matches(quotes);
-        (name.trim() == "id" && end > 0).then(|| format!("{name}= {}{rest}", &digits[..end]))
-    };
-    let lines = text.split('\n').map(|line| plain(line).unwrap_or_else(|| line.into()));
-    lines.collect::<Vec<String>>().join("\n")
 }
 
 #[cfg(test)]
@@ -565,13 +541,6 @@ address = "127.0.0.1:7401"
         let config: NodeConfig = toml::from_str(&format!("{GOOD}{faults}")).unwrap();
         assert!(config.faults.as_ref().is_some_and(|faults| faults.latency.is_some()));
         assert_eq!(toml::from_str(&toml::to_string(&config).unwrap()), Ok(config));
-    }
-
-    #[test]
-    fn an_id_may_be_written_as_it_is_printed() {
-        let file = "[joiner]\r\nid = n27 # mine\n  id='n3'\nname = \"n4\"\nid = 5";
-        let plain = "[joiner]\r\nid = 27 # mine\n  id= 3\nname = \"n4\"\nid = 5";
-        assert_eq!(with_plain_ids(file), plain);
     }
 
     #[test]

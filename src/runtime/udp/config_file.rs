@@ -2,7 +2,7 @@
 //! host names in it. The stages are separate because DNS answers can change, so a failed lookup
 //! must not be reported as an invalid file.
 
-use super::config::{NodeConfig, with_plain_ids};
+use super::config::NodeConfig;
 use super::host_names::{self, HostNames, UNRESOLVED};
 use dynamo_client::names::{Names, Unresolved, own_address};
 use dynamo_server::file::{self, BadFile};
@@ -20,6 +20,20 @@ pub struct ConfigFile {
 
 fn bad(file: &Path, problem: impl ToString) -> BadFile {
     BadFile { place: file.display().to_string(), problem: problem.to_string() }
+}
+
+impl NodeConfig {
+    /// Reads and checks a configuration file, and resolves its host names.
+    #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
+    pub fn read(file: &Path) -> Result<NodeConfig, BadFile> {
+        NodeConfig::read_allowing(file, false)
+    }
+
+    /// Like `read`. With `remote`, acts as if the file had `allow-remote = true`.
+    #[inline]
+    pub(crate) fn read_allowing(file: &Path, remote: bool) -> Result<NodeConfig, BadFile> {
+        ConfigFile::read(file, remote)?.resolve_and_finish()
+    }
 }
 
 impl ConfigFile {
@@ -102,8 +116,35 @@ impl ConfigFile {
         Ok(self.config)
     }
 
-    pub(super) fn resolve_and_finish(mut self) -> Result<NodeConfig, BadFile> {
+    fn resolve_and_finish(mut self) -> Result<NodeConfig, BadFile> {
         self.resolve().map_err(|error| bad(&self.path, error))?;
         self.finish()
+    }
+}
+
+/// Rewrites `id = n7` to `id = 7` in the text of a configuration file. Operators may copy the first
+/// form from `dynamo admin status`.
+fn with_plain_ids(text: &str) -> String {
+    let plain = |line: &str| {
+        let (name, value) = line.split_once('=')?;
+        let quotes = ['"', '\''];
+        let digits = value.trim_start().trim_start_matches(quotes).strip_prefix('n')?;
+        let end = digits.find(|char: char| !char.is_ascii_digit()).unwrap_or(digits.len());
+        let rest = digits[end..].trim_start_matches(quotes);
+        (name.trim() == "id" && end > 0).then(|| format!("{name}= {}{rest}", &digits[..end]))
+    };
+    let lines = text.split('\n').map(|line| plain(line).unwrap_or_else(|| line.into()));
+    lines.collect::<Vec<String>>().join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_id_may_be_written_as_it_is_printed() {
+        let file = "[joiner]\r\nid = n27 # mine\n  id='n3'\nname = \"n4\"\nid = 5";
+        let plain = "[joiner]\r\nid = 27 # mine\n  id= 3\nname = \"n4\"\nid = 5";
+        assert_eq!(with_plain_ids(file), plain);
     }
 }

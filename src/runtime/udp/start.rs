@@ -130,7 +130,7 @@ fn attempt(
     started.node.store_mut().flush()?;
     recording::end_turn(&mut started.node);
     founding::keep(config, is_empty);
-    crate::first_layout::keep(config);
+    config.first_layout().keep();
     Ok(started)
 }
 
