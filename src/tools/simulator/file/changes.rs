@@ -1,11 +1,6 @@
 //! The table `[changes]` of a setup file. `models/simulations/changes.toml` is an example.
 
-use crate::file::check::within;
 use crate::file::procedure::Procedure;
-use crate::file::setup::{MAX_MS, Simulation};
-use anyhow::{Context as _, Result, anyhow, ensure};
-use dynamo_protocol::config::Config;
-use dynamo_protocol::quorum::level::{Count, Level};
 use dynamo_protocol::ring::Replication;
 use serde::{Deserialize, Serialize};
 
@@ -35,43 +30,4 @@ pub struct Changes {
     /// changes are one of these procedures instead of an ordinary change.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub procedures: Vec<Procedure>,
-}
-
-impl Simulation {
-    /// Returns the configuration with which the cluster is founded.
-    pub(crate) fn founding_config(&self) -> Result<Config> {
-        let config = self.config()?;
-        let Some(changes) = &self.changes else { return Ok(config) };
-        changes.check(self)?;
-        let founders = changes.founders.unwrap_or(self.nodes - changes.spares);
-        let most = u8::try_from(founders).unwrap_or(u8::MAX);
-        let [n, r, w] = [self.cluster.n, self.cluster.r, self.cluster.w].map(|it| it.min(most));
-        let settings = Replication { n, r, w }.over(&self.cluster);
-        self.founded_by(founders, settings)
-    }
-
-    pub(crate) fn levels(&self) -> Result<Vec<Level>> {
-        let names = self.changes.iter().flat_map(|changes| &changes.levels);
-        let level = |name: &String| {
-            let count: Count = name.parse().map_err(|error| anyhow!("changes.levels: {error}"))?;
-            within("a number in changes.levels", count.of(1).into(), 1, self.nodes)?;
-            Ok(Level::from(count))
-        };
-        names.map(level).collect()
-    }
-}
-
-impl Changes {
-    fn check(&self, setup: &Simulation) -> Result<()> {
-        within("changes.spares", self.spares, 0, setup.nodes - u32::from(setup.cluster.n))?;
-        within("changes.founders", self.founders.unwrap_or(1), 1, setup.nodes - self.spares)?;
-        within("changes.every-ms", self.every_ms.unwrap_or(1), 1, MAX_MS)?;
-        within("changes.down-after-ms", self.down_after_ms.unwrap_or(0), 0, MAX_MS)?;
-        let has_pace = self.procedures.is_empty() || self.every_ms.is_some();
-        ensure!(has_pace, "changes.procedures would never begin; set changes.every-ms");
-        self.replications.iter().try_for_each(|replication| {
-            within("n in changes.replications", replication.n.into(), 1, setup.nodes)?;
-            replication.check().context("changes.replications")
-        })
-    }
 }

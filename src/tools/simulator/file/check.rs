@@ -1,14 +1,18 @@
 //! Reads and validates a simulation's setup file, and converts it to a configuration of the
 //! protocol core.
 
+use crate::file::changes::Changes;
 use crate::file::demands::{Demand, demand_on};
 use crate::file::setup::{Choice, Contact, Mix, Property, Simulation};
 use crate::file::setup::{MAX_CLIENTS, MAX_KEYS, MAX_MS, MAX_NODES, MAX_SKEW_MS};
-use anyhow::{Context as _, Result, bail, ensure};
+use crate::file::steady::Steady;
+use crate::file::unsteady::LinkBounds;
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::limits::MAX_VALUE_BYTES;
-use dynamo_protocol::ring::{Layout, Member};
+use dynamo_protocol::quorum::level::{Count, Level};
+use dynamo_protocol::ring::{Layout, Member, Replication};
 use dynamo_protocol::settings::Settings;
 use dynamo_protocol::versions::Versioning;
 use dynamo_server::cluster::ClusterTable;
@@ -192,6 +196,28 @@ impl Simulation {
         config.map_err(|error| anyhow::anyhow!("[cluster]: {error}"))
     }
 
+    /// Returns the configuration with which the cluster is founded.
+    pub(crate) fn founding_config(&self) -> Result<Config> {
+        let config = self.config()?;
+        let Some(changes) = &self.changes else { return Ok(config) };
+        changes.check(self)?;
+        let founders = changes.founders.unwrap_or(self.nodes - changes.spares);
+        let most = u8::try_from(founders).unwrap_or(u8::MAX);
+        let [n, r, w] = [self.cluster.n, self.cluster.r, self.cluster.w].map(|it| it.min(most));
+        let settings = Replication { n, r, w }.over(&self.cluster);
+        self.founded_by(founders, settings)
+    }
+
+    pub(crate) fn levels(&self) -> Result<Vec<Level>> {
+        let names = self.changes.iter().flat_map(|changes| &changes.levels);
+        let level = |name: &String| {
+            let count: Count = name.parse().map_err(|error| anyhow!("changes.levels: {error}"))?;
+            within("a number in changes.levels", count.of(1).into(), 1, self.nodes)?;
+            Ok(Level::from(count))
+        };
+        names.map(level).collect()
+    }
+
     /// Returns the configuration of a cluster that the first `founders` nodes found.
     pub(crate) fn founded_by(&self, founders: u32, settings: Settings) -> Result<Config> {
         let mut members = self.members();
@@ -232,6 +258,52 @@ impl Simulation {
     }
 }
 
+impl Changes {
+    fn check(&self, setup: &Simulation) -> Result<()> {
+        within("changes.spares", self.spares, 0, setup.nodes - u32::from(setup.cluster.n))?;
+        within("changes.founders", self.founders.unwrap_or(1), 1, setup.nodes - self.spares)?;
+        within("changes.every-ms", self.every_ms.unwrap_or(1), 1, MAX_MS)?;
+        within("changes.down-after-ms", self.down_after_ms.unwrap_or(0), 0, MAX_MS)?;
+        let has_pace = self.procedures.is_empty() || self.every_ms.is_some();
+        ensure!(has_pace, "changes.procedures would never begin; set changes.every-ms");
+        self.replications.iter().try_for_each(|replication| {
+            within("n in changes.replications", replication.n.into(), 1, setup.nodes)?;
+            replication.check().context("changes.replications")
+        })
+    }
+}
+
+impl Steady {
+    pub(crate) fn check(self, setup: &Simulation) -> Result<()> {
+        let load = &setup.load;
+        let rate = load.rate.context("[steady] needs a fixed rate; set load.rate")?;
+        let has_other_end = load.requests.is_some() || !load.probes_ms.is_empty();
+        ensure!(!has_other_end, "[steady] does not stop; remove load.requests and load.probes-ms");
+        let needed = (rate * (load.duration_ms + setup.settle_ms) as f64 / 1000.0).ceil();
+        ensure!(
+            f64::from(load.keys) >= needed,
+            "[steady] would run out of new keys; raise load.keys to {needed}, or lower settle-ms"
+        );
+        if let Some(large) = self.large {
+            within("steady.large.bytes", large.bytes, 0, MAX_VALUE_BYTES as u32)?;
+            within("steady.large.one-in", large.one_in, 1, u32::MAX)?;
+        }
+        self.links.map_or(Ok(()), |links| links.check(setup))
+    }
+}
+
+impl LinkBounds {
+    fn check(self, setup: &Simulation) -> Result<()> {
+        within("steady.links.every-ms", self.every_ms, 1, MAX_MS)?;
+        within("steady.links.max-slowdown-percent", self.max_slowdown_percent, 0, 99)?;
+        within("steady.links.max-loss-percent", self.max_loss_percent, 0, 100)?;
+        within("steady.links.max-late-percent", self.max_late_percent, 0, 100)?;
+        let has_rate = self.max_slowdown_percent == 0 || setup.network.mbit.is_some();
+        ensure!(has_rate, "steady.links.max-slowdown-percent needs a rate; set network.mbit");
+        Ok(())
+    }
+}
+
 impl Mix {
     /// Returns the weights of the five operations: get, put, update, blind put and delete.
     pub(crate) fn weights(&self) -> [f64; 5] {
@@ -239,7 +311,7 @@ impl Mix {
     }
 }
 
-pub(crate) fn within<T: PartialOrd + Display>(name: &str, value: T, low: T, high: T) -> Result<()> {
+fn within<T: PartialOrd + Display>(name: &str, value: T, low: T, high: T) -> Result<()> {
     ensure!((&low..=&high).contains(&&value), "{name} is {value}; use {low} to {high}");
     Ok(())
 }

@@ -8,7 +8,7 @@
 //! | `changes.rs` | the table `[changes]`: how an operator changes members and quorums |
 //! | `procedure.rs` | the names of the operator's procedures that can be simulated |
 //! | `steady.rs` | the table `[steady]`: writes that continue after the last fault |
-//! | `targets.rs` | the nodes and zones that faults and links name |
+//! | `targets.rs` | finds the nodes and zones that faults and links name |
 //! | `unsteady.rs` | the table `[steady.links]`: network conditions that change over time |
 //! | `demands.rs` | which properties must hold, are only counted, or are not checked |
 
@@ -18,5 +18,5 @@ pub(crate) mod demands;
 pub(crate) mod procedure;
 pub(crate) mod setup;
 pub(crate) mod steady;
-pub(crate) mod targets;
+mod targets;
 pub(crate) mod unsteady;

@@ -3,7 +3,6 @@
 
 use crate::file::changes::Changes;
 use crate::file::steady::Steady;
-use crate::file::targets::Target;
 use dynamo_latency::Delay;
 pub use dynamo_latency::Latency;
 pub use dynamo_properties::Property;
@@ -344,6 +343,22 @@ pub struct Slowness {
     pub lasts: Delay,
     /// The additional time that a slow node needs for each input.
     pub extra_ms: f64,
+}
+
+/// One node, or all nodes of one zone.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(untagged, expecting = "expected the number of a node, or the name of a node or a zone")]
+pub enum Target {
+    /// The node with this number. The first node has the number 0.
+    Node(u32),
+    /// The nodes of the zone with this name, or else the node with this name.
+    Name(String),
+}
+
+impl From<u32> for Target {
+    fn from(node: u32) -> Target {
+        Target::Node(node)
+    }
 }
 
 /// One fault at a given time. Exactly one of the optional fields must be set.

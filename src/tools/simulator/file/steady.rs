@@ -1,11 +1,7 @@
 //! The table `[steady]` of a setup file: clients that continue to write after the last fault.
 //! `world/backlog.rs` checks that background work, such as hint handoff, finishes under this load.
 
-use crate::file::check::within;
-use crate::file::setup::Simulation;
 use crate::file::unsteady::LinkBounds;
-use anyhow::{Context as _, Result, ensure};
-use dynamo_protocol::limits::MAX_VALUE_BYTES;
 use serde::{Deserialize, Serialize};
 
 /// A write load that continues after the last fault, at the rate `load.rate`. It determines the
@@ -44,23 +40,4 @@ pub enum WritePattern {
     Queue,
     /// Random keys until the last fault. After it, all clients update the same key.
     Hot,
-}
-
-impl Steady {
-    pub(crate) fn check(self, setup: &Simulation) -> Result<()> {
-        let load = &setup.load;
-        let rate = load.rate.context("[steady] needs a fixed rate; set load.rate")?;
-        let has_other_end = load.requests.is_some() || !load.probes_ms.is_empty();
-        ensure!(!has_other_end, "[steady] does not stop; remove load.requests and load.probes-ms");
-        let needed = (rate * (load.duration_ms + setup.settle_ms) as f64 / 1000.0).ceil();
-        ensure!(
-            f64::from(load.keys) >= needed,
-            "[steady] would run out of new keys; raise load.keys to {needed}, or lower settle-ms"
-        );
-        if let Some(large) = self.large {
-            within("steady.large.bytes", large.bytes, 0, MAX_VALUE_BYTES as u32)?;
-            within("steady.large.one-in", large.one_in, 1, u32::MAX)?;
-        }
-        self.links.map_or(Ok(()), |links| links.check(setup))
-    }
 }

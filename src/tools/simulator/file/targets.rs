@@ -1,25 +1,8 @@
-//! The nodes that a fault or a link names, by their numbers, their names or their zone.
+//! Finds the nodes that a fault or a link names, by their numbers, their names or their zone.
 
-use crate::file::setup::{ScheduledFault, Simulation};
+use crate::file::setup::{ScheduledFault, Simulation, Target};
 use anyhow::{Result, ensure};
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-
-/// One node, or all nodes of one zone.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(untagged, expecting = "expected the number of a node, or the name of a node or a zone")]
-pub enum Target {
-    /// The node with this number. The first node has the number 0.
-    Node(u32),
-    /// The nodes of the zone with this name, or else the node with this name.
-    Name(String),
-}
-
-impl From<u32> for Target {
-    fn from(node: u32) -> Target {
-        Target::Node(node)
-    }
-}
 
 impl Simulation {
     /// Returns the numbers of the nodes that `targets` name.

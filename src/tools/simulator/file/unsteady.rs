@@ -4,9 +4,6 @@
 
 use crate::base::queue::Time;
 use crate::base::random::uniform;
-use crate::file::check::within;
-use crate::file::setup::{MAX_MS, Simulation};
-use anyhow::{Result, ensure};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use serde::{Deserialize, Serialize};
 
@@ -19,14 +16,14 @@ const LATE_MS: f64 = 5.0;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(crate) struct LinkBounds {
-    every_ms: u64,
+    pub(super) every_ms: u64,
     max_latency_ms: u32,
     #[serde(default)]
-    max_slowdown_percent: u32,
+    pub(super) max_slowdown_percent: u32,
     #[serde(default)]
-    max_loss_percent: u32,
+    pub(super) max_loss_percent: u32,
     #[serde(default)]
-    max_late_percent: u32,
+    pub(super) max_late_percent: u32,
 }
 
 /// The network conditions that apply to all links until the time `until`.
@@ -41,16 +38,6 @@ pub(crate) struct LinkConditions {
 }
 
 impl LinkBounds {
-    pub(crate) fn check(self, setup: &Simulation) -> Result<()> {
-        within("steady.links.every-ms", self.every_ms, 1, MAX_MS)?;
-        within("steady.links.max-slowdown-percent", self.max_slowdown_percent, 0, 99)?;
-        within("steady.links.max-loss-percent", self.max_loss_percent, 0, 100)?;
-        within("steady.links.max-late-percent", self.max_late_percent, 0, 100)?;
-        let has_rate = self.max_slowdown_percent == 0 || setup.network.mbit.is_some();
-        ensure!(has_rate, "steady.links.max-slowdown-percent needs a rate; set network.mbit");
-        Ok(())
-    }
-
     pub(crate) fn draw(self, now: Time, random: &mut Xoshiro256PlusPlus) -> LinkConditions {
         // Each value is 0 in half of the draws. In such a good period the nodes' estimates become
         // optimistic, and a later bad period then tests how they adapt.

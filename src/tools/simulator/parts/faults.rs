@@ -2,8 +2,8 @@
 //! that can be printed, or shortened to find a smaller failing run.
 
 use crate::base::random::{exponential, pick, uniform};
+use crate::file::setup::Target;
 use crate::file::setup::{Crashes, Faults, ScheduledFault, Simulation};
-use crate::file::targets::Target;
 use anyhow::Result;
 use dynamo_latency::Draws;
 use rand_xoshiro::Xoshiro256PlusPlus;

@@ -2,7 +2,8 @@
 //!
 //! | file | purpose |
 //! |---|---|
-//! | `host.rs` | a machine, and the iterations of its node's event loop |
+//! | `host.rs` | a machine with its node |
+//! | `iterations.rs` | the iterations of a node's event loop |
 //! | `driver.rs` | connects a node to the world's clock, network and disk |
 //! | `restarts.rs` | starts and crashes nodes |
 //! | `datagrams.rs` | carries datagrams between nodes and clients |
@@ -19,6 +20,7 @@ pub(crate) mod datagrams;
 mod driver;
 mod ending;
 pub(crate) mod host;
+mod iterations;
 mod mending;
 mod operator;
 mod procedures;

@@ -1,5 +1,5 @@
 //! Simulates the procedures of the operator's manual, such as replacing a dead node. Each procedure
-//! is a list of tasks (`tasks.rs`).
+//! is a list of tasks (`tasks.rs`), which `runbook.rs` performs.
 //!
 //! As the manual demands, a procedure begins only when the cluster is fully healthy ("whole"), and
 //! discards the data of at most one disk at a time. The random faults continue meanwhile. The
@@ -12,10 +12,11 @@
 mod machines;
 mod moves;
 mod pairs;
+mod runbook;
 mod tasks;
 mod volumes;
 
-pub(crate) use tasks::Runbook;
+pub(crate) use runbook::Runbook;
 
 use crate::base::random::pick;
 use crate::file::procedure::Procedure;

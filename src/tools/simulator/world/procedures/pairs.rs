@@ -5,22 +5,12 @@
 //! pause.
 
 use super::id;
-use super::tasks::Task;
+use super::tasks::Routine::{
+    CleanStop, Crash, Join, Leave, LostDisk, NoticedBackup, UnnoticedBackup,
+};
+use super::tasks::{Routine, Task};
 use crate::world::World;
 use dynamo_protocol::membership::Step;
-
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Routine {
-    Crash,
-    CleanStop,
-    LostDisk,
-    NoticedBackup,
-    UnnoticedBackup,
-    Join,
-    Leave,
-}
-
-use Routine::{CleanStop, Crash, Join, Leave, LostDisk, NoticedBackup, UnnoticedBackup};
 
 const ROUTINES: [Routine; 7] =
     [Crash, CleanStop, LostDisk, NoticedBackup, UnnoticedBackup, Join, Leave];
