@@ -6,6 +6,7 @@ use crate::line::Line;
 use crate::refusals::{ONE_DATABASE, refusal};
 use crate::scan::{self, Scanner};
 use crate::store::{Access, Action, Store};
+use crate::syntax::{COMMANDS, is, usage};
 use crate::width::Width;
 use crate::wire::{Command, Outcome, Reply};
 use std::sync::atomic::Ordering::Relaxed;
@@ -15,37 +16,6 @@ use std::sync::atomic::Ordering::Relaxed;
 const AS_REDIS: &str = "7.0.0";
 
 const MAX_NAME_BYTES: usize = 256;
-
-/// Each supported command as `(name, arguments, summary)`.
-const COMMANDS: [(&str, &str, &str); 27] = [
-    ("get", "key", "The value of a key; of siblings, the latest."),
-    ("mget", "key [key ...]", "The values of keys. They are not read at one instant."),
-    ("exists", "key [key ...]", "How many of the keys have a value."),
-    ("type", "key", "`string` if the key has a value, or else `none`."),
-    ("ttl", "key", "-1 if the key has a value, or else -2. No key expires."),
-    ("pttl", "key", "The same as TTL."),
-    ("expiretime", "key", "The same as TTL."),
-    ("pexpiretime", "key", "The same as TTL."),
-    ("persist", "key", "0, because no key expires."),
-    ("set", "key value", "Replace what this connection has read, or else what is there."),
-    ("del", "key [key ...]", "Delete keys."),
-    ("unlink", "key [key ...]", "The same as DEL."),
-    ("scan", "cursor [MATCH pattern] [COUNT count] [TYPE type]", "List keys in their order."),
-    ("dynamo.get", "key", "The context of a key, then all siblings."),
-    ("dynamo.set", "key context value", "Replace the siblings that the context covers."),
-    ("dynamo.del", "key context", "Delete the siblings that the context covers."),
-    ("auth", "[default] password", "Log in."),
-    ("hello", "[2|3 [AUTH default password] [SETNAME name]]", "Choose the protocol."),
-    ("client", "SETNAME name|GETNAME|SETINFO name value|ID", "Name this connection."),
-    ("command", "[DOCS|COUNT]", "List the commands."),
-    ("config", "GET pattern [pattern ...]", "Settings that tools ask for."),
-    ("info", "[section]", "Figures of this gateway."),
-    ("ping", "[text]", "Answer without asking the cluster."),
-    ("echo", "text", "Answer with the text."),
-    ("select", "0", "There is one database."),
-    ("reset", "", "Return the connection to its initial state."),
-    ("quit", "", "Close the connection."),
-];
 
 pub(crate) struct Connection<'a> {
     gateway: &'a Gateway,
@@ -304,19 +274,6 @@ impl<'a> Connection<'a> {
 }
 
 const NO_AUTH: &str = "NOAUTH Authentication required.";
-
-pub(crate) fn is(word: &[u8], name: &str) -> bool {
-    word.eq_ignore_ascii_case(name.as_bytes())
-}
-
-pub(crate) fn usage(name: &str) -> String {
-    match COMMANDS.iter().find(|(known, ..)| *known == name) {
-        Some((_, arguments, _)) => {
-            format!("ERR this store has only {} {arguments}", name.to_uppercase())
-        }
-        None => format!("ERR unknown command '{name}'; COMMAND DOCS lists those of this store"),
-    }
-}
 
 /// Returns the action of a `GET`, `SET`, `EXISTS`, `DEL` or `UNLINK` with exactly one key, and
 /// `None` for any other command.

@@ -11,7 +11,8 @@
 //! | `lookups` | resolves the nodes' addresses, and checks which cluster they belong to |
 //! | `pauses` | detects that the gateway's process was paused |
 //! | `wire` | reads commands, writes replies |
-//! | `commands` | lists all commands, and implements those that concern the connection |
+//! | `syntax` | lists all commands with their arguments |
+//! | `commands` | dispatches the commands, and implements those that concern the connection |
 //! | `refusals` | says why a command is refused |
 //! | `pipeline`, `width` | decide which commands run concurrently |
 //! | `store`, `reads` | gets and puts, contexts and siblings |
@@ -30,6 +31,7 @@ mod reads;
 mod refusals;
 mod scan;
 mod store;
+mod syntax;
 #[cfg(feature = "tls")]
 mod tls;
 mod width;

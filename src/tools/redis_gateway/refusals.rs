@@ -1,7 +1,7 @@
 //! Builds the errors for unsupported Redis commands. Each error names the missing feature. Client
 //! libraries often send commands that their user never wrote, so a syntax error would not help.
 
-use crate::commands::{is, usage};
+use crate::syntax::{is, usage};
 
 const NO_EXPIRY: &str = "keys cannot expire here; turn off expiry in your client";
 const NOT_ATOMIC: &str = "this store cannot read and write a key atomically; use GET and SET, or DYNAMO.GET and DYNAMO.SET";

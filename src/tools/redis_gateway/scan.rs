@@ -2,8 +2,8 @@
 //! the gateway remembers that key for each cursor number. It also remembers the scan's *horizons*:
 //! for each node, the moment after which newly created keys are skipped, so that the scan ends.
 
-use crate::commands::{is, usage};
 use crate::order::Shown;
+use crate::syntax::{is, usage};
 use crate::wire::{Outcome, Reply};
 use crate::{Gateway, Settings};
 use dynamo_client::pool::Horizons;

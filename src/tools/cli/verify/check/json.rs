@@ -8,7 +8,7 @@ use dynamo_models::check::VerdictCounts;
 use dynamo_models::check::{Finding, Gap, Method, NEVER_COVERED, Outcome, Report, Status};
 use dynamo_models::cluster_model::Action;
 use dynamo_models::cluster_model::numbers::grouped;
-use dynamo_models::scenario::{Mechanism, Property};
+use dynamo_models::scenario::{Mechanism, OPEN, OutcomeClaim, Property};
 use dynamo_models::trace::{Trace, TraceFile, model_for};
 use serde_json::{Value, json};
 
@@ -21,7 +21,7 @@ fn counterexample(report: &Report, property: Property, actions: &[Action]) -> Va
 
 /// Adds the details of a verdict to its JSON `object`: the cause of a counterexample, the caveats
 /// of a `holds`, a theorem that applies, and the searched bounds on delays.
-pub(super) fn add_conclusion(object: &mut Value, finding: &Finding, one: &Conclusion) {
+fn add_conclusion(object: &mut Value, finding: &Finding, one: &Conclusion) {
     if let Some(explanation) = one.explanation() {
         object["cause"] = explanation.json();
         // Replace the explanation's text with that of `one.cause()`. That text also says which
@@ -103,9 +103,30 @@ pub(super) fn of(name: &str, report: &Report, search: EngineArgs) -> Value {
         "coverage": (!search.is_stateright()).then(|| coverage::json(report)),
         "not-asked-of-engine": unasked.map(|(property, _)| property.name()).collect::<Vec<_>>(),
         "searches": super::searches::json(report),
-        "outcomes": super::outcomes::json(report),
+        "outcomes": outcomes(report),
         "properties": report.properties().iter().map(property).collect::<Vec<_>>(),
     })
+}
+
+/// Returns the JSON field `outcomes`, with the verdict on each line of `[outcomes]`.
+fn outcomes(report: &Report) -> Value {
+    let object = |one: &Finding| {
+        let mut object = json!({ "name": one.name, "verdict": one.word(), "expected": one.line().map(OutcomeClaim::expected).filter(|expected| *expected != OPEN) });
+        let conclusion = report.conclusion(one);
+        add_search(&mut object, one, &conclusion);
+        object["larger"] = conclusion.larger.map(|larger| larger.to_string()).into();
+        if let Some(run) = &one.trace {
+            object["run"] = serde_json::to_value(TraceFile::of(run)).unwrap_or_default();
+            object["shortest"] = (!run.may_be_longer).into();
+        }
+        object
+    };
+    report.outcomes().iter().map(object).collect()
+}
+
+pub(super) fn add_search(object: &mut Value, finding: &Finding, conclusion: &Conclusion) {
+    object["method"] = finding.method().map(Method::name).into();
+    add_conclusion(object, finding, conclusion);
 }
 
 /// Returns the JSON field `smaller`, which says how far an inconclusive check came. Its two lists

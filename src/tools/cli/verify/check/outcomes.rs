@@ -6,14 +6,12 @@ use super::{CheckArgs, Interim, advice, json, limits, status};
 use crate::report::suite::Named;
 use crate::verify::columns::{paragraph, wrap_all};
 use crate::verify::{judged, say};
-use dynamo_models::check::Conclusion;
-use dynamo_models::check::{Check, Finding, Method, Outcome, Report, with_delays};
+use dynamo_models::check::{Check, Finding, Outcome, with_delays};
 use dynamo_models::cluster_model::numbers::counted;
 use dynamo_models::cluster_model::waits_for_a_change;
-use dynamo_models::scenario::{Ending, Fault, OutcomeClaim, Scenario};
-use dynamo_models::scenario::{MAX_OUTCOMES, NodeNumbers, OPEN, Task, lack_of_nodes, remarks};
-use dynamo_models::trace::TraceFile;
-use serde_json::{Value, json};
+use dynamo_models::scenario::{Ending, Fault, Scenario};
+use dynamo_models::scenario::{MAX_OUTCOMES, NodeNumbers, Task, lack_of_nodes, remarks};
+use serde_json::json;
 use std::process::ExitCode;
 
 const UNNOTICED: &str = "This includes the time before a crash is noticed. `down` in [faults] asks about the time after.";
@@ -39,7 +37,7 @@ pub(super) fn list(args: &CheckArgs) -> anyhow::Result<ExitCode> {
         object["limited-by"] = report.limited_by().into();
         object["bounds"] = report.bounds().into();
         object["never-happens"] = report.never_happens().into();
-        add_search(&mut object, list.finding(), &conclusion);
+        json::add_search(&mut object, list.finding(), &conclusion);
         say(format_args!("{object}\n"))?;
         return Ok(judged(false, list.is_complete));
     }
@@ -124,24 +122,4 @@ pub(super) fn headline<'a>(verdicts: impl Iterator<Item = &'a Finding> + Clone) 
         Outcome::Inconclusive => format!("{count} of {all} {are} inconclusive."),
         Outcome::Different => format!("{count} of {all} {are} NOT as expected."),
     })
-}
-
-pub(super) fn json(report: &Report) -> Value {
-    let object = |one: &Finding| {
-        let mut object = json!({ "name": one.name, "verdict": one.word(), "expected": one.line().map(OutcomeClaim::expected).filter(|it| *it != OPEN) });
-        let conclusion = report.conclusion(one);
-        add_search(&mut object, one, &conclusion);
-        object["larger"] = conclusion.larger.map(|it| it.to_string()).into();
-        if let Some(run) = &one.trace {
-            object["run"] = serde_json::to_value(TraceFile::of(run)).unwrap_or_default();
-            object["shortest"] = (!run.may_be_longer).into();
-        }
-        object
-    };
-    report.outcomes().iter().map(object).collect()
-}
-
-fn add_search(object: &mut Value, finding: &Finding, conclusion: &Conclusion) {
-    object["method"] = finding.method().map(Method::name).into();
-    json::add_conclusion(object, finding, conclusion);
 }
