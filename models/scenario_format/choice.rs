@@ -2,12 +2,12 @@
 //! this notation.
 
 use super::cluster::check_size;
-use super::down;
 use super::parse::Restored;
 use super::spelling::plain;
 use super::{
     Expiry, Fault, FaultSwitch, Faults, MAX_NODES, Problem, Quorum, Scenario, Switch, large,
 };
+use super::{down, down_key};
 use dynamo_protocol::names::unknown;
 use dynamo_protocol::policy::Policy;
 use dynamo_protocol::settings::SETTINGS;
@@ -73,7 +73,7 @@ impl Choice {
         if changed.cluster.nodes > MAX_NODES {
             let down = changed.faults.down;
             let named = down.nodes().skip(down.unnamed()).map(|node| node as usize);
-            down::take_down(&mut changed, &Vec::from_iter(named))?;
+            down_key::take_down(&mut changed, &Vec::from_iter(named))?;
         }
         Ok(changed)
     }

@@ -4,19 +4,11 @@
 
 use super::{
     Expectation, Problem, Property, Scenario, ScenarioError,
-    parse::{self, CLUSTER_KEYS, ROOT_KEYS},
+    parse::{self, CASES_KEYS, CLUSTER_KEYS, MUSEUM_KEYS, ROOT_KEYS, WORLD_KEYS},
     table::Table,
 };
 use dynamo_protocol::{names, policy::Policy};
 use std::path::Path;
-
-/// The extra top-level keys of a file that describes a known bug (`models/museum/`). Such a file
-/// has the keys of a scenario file too, except `expect`.
-pub(super) const KEYS: &[&str] = &["exhibit", "unsafe"];
-/// The keys of the `[exhibit]` table, for a known bug that a scenario demonstrates. A bug that is
-/// demonstrated by trying all small inputs uses `CASES_KEYS` instead.
-pub(super) const WORLD_KEYS: &[&str] = &["bug", "source", "property", "within"];
-pub(super) const CASES_KEYS: &[&str] = &["bug", "source", "enumeration"];
 
 const MAX_WITHIN: u8 = 60;
 
@@ -90,7 +82,7 @@ impl Museum {
 }
 
 fn exhibit(root: &Table<'_>, about: &Table<'_>) -> Result<Exhibit, ScenarioError> {
-    let keys = ROOT_KEYS.iter().chain(KEYS).copied().filter(|key| *key != "expect");
+    let keys = ROOT_KEYS.iter().chain(MUSEUM_KEYS).copied().filter(|key| *key != "expect");
     root.only(&keys.collect::<Vec<_>>())?;
     about.only(WORLD_KEYS)?;
     let above = root.required_table("[unsafe]")?;

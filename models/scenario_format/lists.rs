@@ -6,7 +6,7 @@
 //! fronts look alike count once. A list for which too few nodes are kept counts as omitted, so that
 //! no verdict claims all placements.
 
-use super::large::{Member, fallbacks_reached};
+use super::kept_nodes::{Member, fallbacks_reached};
 use super::{Problem, Property, Scenario};
 use dynamo_protocol::ring::{Layout, PreferenceList, Ring};
 use std::collections::BTreeSet;

@@ -6,7 +6,7 @@
 use super::after::{Task, written};
 use super::spelling::plain;
 use super::table::Source;
-use super::{Down, PastWrite, Problem, Scenario, ScenarioError, large};
+use super::{Down, PastWrite, Problem, Scenario, ScenarioError, kept_nodes};
 use dynamo_protocol::names::unknown;
 use dynamo_protocol::words::listed;
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,7 +30,7 @@ pub struct NodeNumbers {
 impl NodeNumbers {
     /// Builds the translation for `scenario`.
     pub fn of(scenario: &Scenario) -> NodeNumbers {
-        let mut numbers = large::kept_indexes(scenario);
+        let mut numbers = kept_nodes::kept_indexes(scenario);
         let (names, zones) = (&scenario.placement.ring.names, &scenario.placement.zones);
         let texts = names.iter().chain(zones).map(String::as_str).chain(scenario.keys());
         let words = texts.flat_map(|text| text.split(is_gap));

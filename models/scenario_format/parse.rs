@@ -6,7 +6,7 @@ use super::{
     Membership, Merge, Order, Placement, Problem, Property, Scenario, ScenarioError, Schedule,
     Step, Switch, Tier,
     after::{self, Bare},
-    exhibit, expiry,
+    expiry,
     faults::{self, Fault, FaultCounts},
     levels,
     membership::MAX_ORDERS,
@@ -50,13 +50,21 @@ pub const UNTITLED: &str = "Untitled";
 const CLIENT_KEYS: &[&str] = &["steps"];
 const MEMBERSHIP_KEYS: &[&str] = &["founders", "operators", "gossips"];
 
+/// The extra top-level keys of a file that describes a known bug (`models/museum/`). Such a file
+/// has the keys of a scenario file too, except `expect`.
+pub(super) const MUSEUM_KEYS: &[&str] = &["exhibit", "unsafe"];
+/// The keys of the `[exhibit]` table, for a known bug that a scenario demonstrates. A bug that is
+/// demonstrated by trying all small inputs uses `CASES_KEYS` instead.
+pub(super) const WORLD_KEYS: &[&str] = &["bug", "source", "property", "within"];
+pub(super) const CASES_KEYS: &[&str] = &["bug", "source", "enumeration"];
+
 /// Lists the keys of a scenario file by the place where they belong. The error for a misplaced key
 /// uses this list to name the right place.
 pub const SCHEMA: &[(&str, &[&str])] = &[
     ("at the top of the file, above the first table", ROOT_KEYS),
-    ("in a file of models/museum/, which `dynamo museum` opens", exhibit::KEYS),
-    ("in [exhibit]", exhibit::CASES_KEYS),
-    ("in [exhibit] beside [unsafe]", exhibit::WORLD_KEYS),
+    ("in a file of models/museum/, which `dynamo museum` opens", MUSEUM_KEYS),
+    ("in [exhibit]", CASES_KEYS),
+    ("in [exhibit] beside [unsafe]", WORLD_KEYS),
     ("in [cluster]", CLUSTER_KEYS),
     ("in [ring]", ring::KEYS),
     ("in [[client]]", CLIENT_KEYS),
@@ -130,7 +138,7 @@ pub(super) fn of_root<'t>(
     zones::read(root, &mut scenario)?;
     scenario.search = search::read(root, &scenario)?;
     scenario.past = past::read(root, &scenario)?;
-    super::down::read(root, &mut scenario)?;
+    super::down_key::read(root, &mut scenario)?;
     super::remarks::read(root, &mut scenario)?;
     after::read(root, &mut scenario)?;
     scenario.reaches = reaches(root, &scenario)?;

@@ -17,7 +17,7 @@ pub struct Spelling {
     has_chosen_clients: bool,
     /// The nodes of the whole cluster, if it was reduced to a smaller one (see `large.rs`).
     /// Otherwise empty.
-    pub(super) members: Vec<super::large::Member>,
+    pub(super) members: Vec<super::kept_nodes::Member>,
     /// The names, weights and zones of all `members`.
     pub(super) whole: super::Placement,
     /// The number of nodes to keep as a sample, if a large cluster cannot be reduced safely. With

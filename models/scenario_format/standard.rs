@@ -2,7 +2,7 @@
 //! `dynamo check --n 3`. The clients and their requests are chosen here.
 
 use crate::Expectation;
-use crate::down::{nodes_called, take_down};
+use crate::down_key::{nodes_called, take_down};
 use crate::remarks::{mark_chosen_clients, name_handoff};
 use crate::{
     Cluster, Faults, MAX_NODES, Op, Placement, Problem, Property, Quorum, Scenario, Settings, Step,
