@@ -29,7 +29,6 @@ pub mod bounded_history;
 pub mod clients;
 pub mod history;
 pub mod linearizability;
-pub mod notes;
 mod property;
 
 pub use property::{Property, Subject};

@@ -4,8 +4,8 @@
 use crate::rules::ClusterModel;
 use crate::state::State;
 use crate::state::plan::set_of;
+use dynamo_properties::bounded_history::Failure;
 use dynamo_properties::bounded_history::Phase;
-use dynamo_properties::notes::Failure;
 use dynamo_scenario::{ClientOutcome, Ending, NodeCondition, Property};
 use dynamo_scenario::{contradicts, sought_line};
 

@@ -1,9 +1,9 @@
 //! Checks one answer to a read.
 
 use super::findings::Findings;
-use super::key::{Answer, Key};
-use super::writes::{Begun, Found, Past, Returned, Successor};
-use super::{Name, Store};
+use super::session::Session;
+use super::writes::{Begun, Found, Past, Returned, Successor, Writes};
+use super::{EventKind, Name, Store};
 use crate::Property;
 use alloc::{
     format,
@@ -16,8 +16,19 @@ use dynamo_protocol::words::listed;
 /// The maximum number of values that the description of a violation lists.
 const MOST_LISTED: usize = 10;
 
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Answer<'a> {
+    pub(super) line: u64,
+    pub(super) client: &'a Name,
+    pub(super) what: &'a EventKind,
+}
+
 pub(super) struct ReadAnswer<'a> {
-    pub(super) key: &'a Key,
+    pub(super) key: &'a Name,
+    pub(super) store: Store,
+    pub(super) writes: &'a Writes,
+    /// The session of the client that has read, if the client has one for this key.
+    pub(super) session: Option<&'a Session>,
     pub(super) answer: Answer<'a>,
     pub(super) values: &'a [Name],
     pub(super) returned: &'a Returned,
@@ -25,7 +36,7 @@ pub(super) struct ReadAnswer<'a> {
 
 impl ReadAnswer<'_> {
     pub(super) fn judge(&self, begun: &Begun, is_final: bool, findings: &mut Findings) {
-        let writes = &self.key.writes;
+        let writes = self.writes;
         let frontier = writes.missed(self.returned, &begun.frontier);
         if !self.is_outdated(begun, findings) {
             self.miss(Property::Regular, &frontier, "which was acknowledged before", findings);
@@ -38,7 +49,7 @@ impl ReadAnswer<'_> {
                 findings,
             );
         }
-        if let Some(session) = self.key.sessions.get(self.answer.client) {
+        if let Some(session) = self.session {
             let own = writes.gone_back(self.returned, &session.own);
             self.miss(Property::ReadYourWrites, &own, "its own write", findings);
             let seen = writes.gone_back(self.returned, &session.seen);
@@ -51,7 +62,7 @@ impl ReadAnswer<'_> {
                 }
             }
         }
-        if self.key.store == Store::Siblings {
+        if self.store == Store::Siblings {
             self.judge_siblings(findings);
         }
     }
@@ -59,7 +70,7 @@ impl ReadAnswer<'_> {
     /// Whether the read returned an invalid value: one that was never written, or was certainly
     /// replaced before the read began. If so, records a violation of `regular`.
     fn is_outdated(&self, begun: &Begun, findings: &mut Findings) -> bool {
-        let writes = &self.key.writes;
+        let writes = self.writes;
         if let Some((past, newer)) = writes.stale(begun, self.returned) {
             findings.violated(Property::Regular, || match newer {
                 Successor::Delete { line } => self.say(format_args!(
@@ -92,7 +103,7 @@ impl ReadAnswer<'_> {
     }
 
     fn judge_siblings(&self, findings: &mut Findings) {
-        if let Some((older, newer)) = self.key.writes.ordered(&self.returned.known) {
+        if let Some((older, newer)) = self.writes.ordered(&self.returned.known) {
             findings.violated(Property::NoFalseConcurrency, || {
                 self.say(format_args!("{} had replaced {}", newer.name, older.name))
             });
@@ -100,7 +111,7 @@ impl ReadAnswer<'_> {
         let mut known = self.returned.known.clone();
         known.sort_unstable();
         if let Some(twice) = known.windows(2).find(|pair| pair[0] == pair[1]) {
-            let name = self.key.writes.get(twice[0]).map(|past| past.name.to_string());
+            let name = self.writes.get(twice[0]).map(|past| past.name.to_string());
             findings.violated(Property::NoFalseConcurrency, || {
                 self.say(format_args!("{} is there twice", name.unwrap_or_default()))
             });
@@ -127,7 +138,7 @@ impl ReadAnswer<'_> {
     }
 
     fn say(&self, what: core::fmt::Arguments<'_>) -> String {
-        sentence(self.answer, self.values, &self.key.name, what)
+        sentence(self.answer, self.values, self.key, what)
     }
 }
 

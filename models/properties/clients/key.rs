@@ -1,16 +1,17 @@
 //! Checks the answers for one key.
 
-use super::answer::{ReadAnswer, key_words, list, sentence};
+use super::answer::{Answer, ReadAnswer, key_words, list, sentence};
 use super::counter::{self, Counter};
 use super::effect::Effect;
 use super::findings::Findings;
 use super::order::{Action, End, Id, Order, Outcome};
+use super::session::Session;
 use super::set::{Read, Set};
 use super::writes::{Begun, Number, Writes};
 use super::{EventKind, Name, Operation, Store};
 use crate::Property;
 use alloc::{
-    collections::{BTreeMap, VecDeque},
+    collections::BTreeMap,
     format,
     string::{String, ToString},
     vec,
@@ -27,11 +28,11 @@ const CONTEXTS: usize = 2;
 #[derive(Debug)]
 pub(super) struct Key {
     pub(super) name: Name,
-    pub(super) store: Store,
-    pub(super) writes: Writes,
+    store: Store,
+    writes: Writes,
     /// The linearizability search; `None` once it has found a violation or given up.
     order: Option<Order>,
-    pub(super) sessions: BTreeMap<Name, Session>,
+    sessions: BTreeMap<Name, Session>,
     /// The reads that have no answer yet, by client.
     reads: BTreeMap<Name, Begun>,
     /// True if the checker could not determine which values some write replaced. The checker then
@@ -53,27 +54,6 @@ enum Content {
     Counter(Counter),
 }
 
-#[derive(Debug, Default)]
-pub(super) struct Session {
-    pub(super) own: Vec<Number>,
-    /// The writes that the session's latest read returned.
-    pub(super) seen: Vec<Number>,
-    /// The most recent writes that this session has seen to be deleted, at most `OWN_WRITES` of
-    /// them.
-    pub(super) vanished: Vec<Number>,
-    /// The contexts that the client's latest reads returned, each with the writes that the read
-    /// saw. They are kept when the session ends, because the client may still use them.
-    contexts: VecDeque<(Name, Vec<Number>)>,
-}
-
-impl Session {
-    /// Returns the writes that later checks of this session need. The checker must not forget them.
-    fn needs(&self) -> impl Iterator<Item = Number> {
-        let read = self.contexts.iter().flat_map(|(_, read)| read);
-        self.own.iter().chain(&self.seen).chain(read).copied()
-    }
-}
-
 #[derive(Debug)]
 pub(super) struct Open {
     called: u64,
@@ -89,13 +69,6 @@ enum Kind {
     Write(Number),
     /// A write to a key that holds a set or a counter.
     Update,
-}
-
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Answer<'a> {
-    pub(super) line: u64,
-    pub(super) client: &'a Name,
-    pub(super) what: &'a EventKind,
 }
 
 impl Key {
@@ -356,7 +329,15 @@ impl Key {
         let Some(begun) = self.reads.remove(answer.client) else { return };
         let returned = self.writes.returned(values);
         if !self.is_lost {
-            let read = ReadAnswer { key: self, answer, values, returned: &returned };
+            let read = ReadAnswer {
+                key: &self.name,
+                store: self.store,
+                writes: &self.writes,
+                session: self.sessions.get(answer.client),
+                answer,
+                values,
+                returned: &returned,
+            };
             read.judge(&begun, is_final, findings);
         }
         let mut read = returned.known.clone();

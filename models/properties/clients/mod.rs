@@ -12,6 +12,7 @@
 //! | `effect` | the effect of a write on the values of its key |
 //! | `order` | whether the operations of one key are linearizable |
 //! | `key` | the history of one key: its operations and sessions |
+//! | `session` | the writes of one key that one client has made or read |
 //! | `answer` | checks an answer to a read |
 //! | `set`, `counter` | the same for sets and counters, whose writes do not replace the whole value |
 //! | `findings` | verdicts and violations |
@@ -22,6 +23,7 @@ mod effect;
 mod findings;
 mod key;
 mod order;
+mod session;
 mod set;
 mod values;
 mod writes;
@@ -35,9 +37,10 @@ use alloc::{
     sync::Arc,
     vec::Vec,
 };
+use answer::Answer;
 use core::fmt;
 use findings::Findings;
-use key::{Answer, Key, Open};
+use key::{Key, Open};
 
 /// The name of a key, a client, a context or a write.
 ///
