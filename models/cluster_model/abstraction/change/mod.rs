@@ -9,7 +9,8 @@
 //! | `hearing.rs` | a node stores each peer's confirmation of a stage when it arrives | a node receives confirmations only right before a step that needs them |
 //! | `views.rs` | a replica drops a request of another view, and the coordinator repeats it | the request stays in flight until the replica has that view, or is lost without a fault |
 //!
-//! `shared.rs` caches the results of `hearing.rs` across the key placements of one check.
+//! `gossip_steps.rs` caches the results of `hearing.rs` within one search, and `shared.rs` caches
+//! them across the key placements of one check.
 //!
 //! The board forgets or postpones four parts of a node's state. `premises/` fills each of them in a
 //! copy of the node, and demands that the node's steps stay the same:
@@ -29,7 +30,8 @@
 //! so this form does not check convergence, availability or `no-false-failure`.
 
 pub(super) mod board;
-pub(super) mod hearing;
+pub(super) mod gossip_steps;
+mod hearing;
 pub(crate) mod shared;
 pub(super) mod views;
 
