@@ -12,12 +12,15 @@
 
 mod evaluate;
 mod formula;
+pub(crate) mod hashes;
 mod parse;
 mod tokens;
 
 pub(crate) use evaluate::{Arguments, Element, Structure};
 pub use tokens::SyntaxError;
 
+use hashbrown::HashTable;
+use hashes::hash_of_name;
 use std::collections::BTreeSet;
 
 /// Identifies a sort (a type of the Ivy model). Sorts are numbered in the order of declaration.
@@ -39,6 +42,9 @@ pub struct Model {
     pub(crate) prefix: String,
     pub(crate) sorts: Vec<String>,
     pub(crate) symbols: Vec<Symbol>,
+    /// The indexes of `symbols`, by the hashes of their names. The refinement check looks up a name
+    /// for each fact of each step, so a linear search would slow down every check.
+    pub(crate) symbol_ids: HashTable<SymbolId>,
     pub(crate) axioms: Vec<Claim>,
     pub(crate) invariants: Vec<Claim>,
     pub(crate) init: Action,
@@ -147,7 +153,14 @@ impl Model {
     }
 
     pub(crate) fn symbol(&self, name: &str) -> Option<SymbolId> {
-        self.symbols.iter().position(|symbol| symbol.name == name)
+        self.symbol_ids.find(hash_of_name(name), |id| self.symbols[*id].name == name).copied()
+    }
+
+    fn add_symbol(&mut self, symbol: Symbol) {
+        let id = self.symbols.len();
+        self.symbols.push(symbol);
+        let hash = |id: &SymbolId| hash_of_name(&self.symbols[*id].name);
+        self.symbol_ids.insert_unique(hash(&id), id, hash);
     }
 
     #[cfg(test)]

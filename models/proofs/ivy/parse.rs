@@ -191,7 +191,7 @@ impl<'a> Parser<'a> {
             definition = Some(self.scope(&variables).definition()?);
         }
         let parameters = variables.iter().map(|variable| variable.sort).collect();
-        self.model.symbols.push(Symbol { name, parameters, result, definition });
+        self.model.add_symbol(Symbol { name, parameters, result, definition });
         Ok(())
     }
 

@@ -1,29 +1,9 @@
-//! The two hash tables in which the refinement check looks up each fact. The model checker checks
-//! every new step of a node, so a short search spends much of its time on these look-ups.
-//!
-//! The hashes are weak but cheap. Both tables compare whole keys, and nothing iterates over them.
+//! The hash table in which the refinement check looks up each fact. The model checker checks every
+//! new step of a node, so a short search spends much of its time on these look-ups.
 
-use crate::ivy::{Arguments, Element, Model, SymbolId};
+use crate::ivy::hashes::scrambled;
+use crate::ivy::{Arguments, Element, SymbolId};
 use hashbrown::HashTable;
-
-/// The symbols of a model, by name.
-pub(super) struct Symbols(HashTable<(&'static str, SymbolId)>);
-
-impl Symbols {
-    pub(super) fn of(model: &'static Model) -> Symbols {
-        let mut table = HashTable::new();
-        for (id, symbol) in model.symbols.iter().enumerate() {
-            let name = symbol.name.as_str();
-            table.insert_unique(hash_of_name(name), (name, id), |(other, _)| hash_of_name(other));
-        }
-        Symbols(table)
-    }
-
-    pub(super) fn find(&self, name: &str) -> Option<SymbolId> {
-        let (_, id) = self.0.find(hash_of_name(name), |(other, _)| *other == name)?;
-        Some(*id)
-    }
-}
 
 /// A symbol with its arguments.
 type Term = (SymbolId, Arguments);
@@ -53,24 +33,10 @@ impl Values {
     }
 }
 
-/// Hashes the length of `name`, and its first and its last byte. Few symbols agree in all three.
-fn hash_of_name(name: &str) -> u64 {
-    let byte = |byte: Option<&u8>| u64::from(byte.copied().unwrap_or(0));
-    let bytes = name.as_bytes();
-    scrambled((bytes.len() as u64) << 16 | byte(bytes.first()) << 8 | byte(bytes.last()))
-}
-
 fn hash_of_term((symbol, arguments): &Term) -> u64 {
     let mut packed = *symbol as u64;
     for argument in arguments {
         packed = packed.rotate_left(10) ^ u64::from(*argument);
     }
     scrambled(packed)
-}
-
-/// Makes the high and the low bits of the result depend on all of `number`. A `HashTable` chooses a
-/// slot by the low bits of a hash, and compares the high bits before it compares keys.
-fn scrambled(number: u64) -> u64 {
-    let product = u128::from(number) * 0x9e37_79b9_7f4a_7c15;
-    (product >> 64) as u64 ^ product as u64
 }

@@ -1,7 +1,7 @@
 //! Stores the part of the abstract model's state that one node can see, and applies the model's
 //! actions to it.
 
-use super::lookup::{Symbols, Values};
+use super::lookup::Values;
 use super::words::{role, rule};
 use crate::ivy::{Action, Arguments, Element, Model, SortId, Structure, SymbolId};
 
@@ -27,7 +27,6 @@ pub(super) trait Domain: Sized + 'static {
 /// A parsed model, with look-up tables that say how to evaluate each sort and symbol.
 pub(super) struct Tables<U> {
     pub(super) model: &'static Model,
-    symbols: Symbols,
     sizes: Vec<fn(&U) -> Element>,
     pub(super) meanings: Vec<Option<Meaning<U>>>,
     pub(super) is_history: Vec<bool>,
@@ -40,7 +39,6 @@ impl<U: Domain> Tables<U> {
         let symbols = || model.symbols.iter().map(|symbol| symbol.name.as_str());
         Tables {
             model,
-            symbols: Symbols::of(model),
             sizes: model.sorts.iter().map(|sort| U::size_of(sort)).collect(),
             meanings: symbols().map(U::meaning_of).collect(),
             is_history: symbols().map(|name| history.split(' ').any(|it| it == name)).collect(),
@@ -104,7 +102,7 @@ impl<U: Domain> State<U> {
     }
 
     fn symbol(&self, name: &str) -> SymbolId {
-        self.tables.symbols.find(name).expect("the map uses the model's names")
+        self.tables.model.symbol(name).expect("the map uses the model's names")
     }
 
     pub(super) fn learn(&mut self, fact: Fact) {
