@@ -4,6 +4,7 @@
 
 use super::CoreStep;
 use super::horizons::Horizon;
+use super::sides::Side;
 use super::state::{Fact, USUAL_FACTS};
 use super::universe::Universe;
 use crate::ivy::Element;
@@ -46,29 +47,7 @@ pub(super) fn is_on_disk(name: &RecordKey, node: NodeId, key: &Key) -> bool {
     }
 }
 
-#[derive(Clone, Copy, PartialEq)]
-pub(super) enum Side {
-    Before,
-    After,
-}
-
 impl<'a> CoreStep<'a> {
-    pub(super) fn record(&self, side: Side, name: &RecordKey) -> Option<Record> {
-        let written = self.writes.iter().rfind(|(other, _)| side == Side::After && other == name);
-        written.map_or_else(|| (self.records)(name), |(_, record)| record.clone())
-    }
-
-    /// Returns the copy of `key` that the node stores for the owner `home`, before or after the
-    /// step. This is the node's own replica if `home` is the node itself, and a hint otherwise.
-    pub(super) fn stored(&self, side: Side, home: NodeId, key: &Key) -> Option<Object> {
-        let name = match key.clone() {
-            key if home == self.node.id() => RecordKey::Object(key),
-            key => RecordKey::Hint { home, key },
-        };
-        let Record::Object(object) = self.record(side, &name)? else { return None };
-        Some(object)
-    }
-
     /// Returns the nodes on whose behalf this step may read or write a copy of `key`. These are the
     /// node itself (for its replica), and the nodes for which it may hold a hint.
     pub(super) fn homes(&self, path: &[Layouts], key: &Key) -> BTreeSet<NodeId> {
@@ -89,13 +68,6 @@ impl<'a> CoreStep<'a> {
             _ => None,
         }));
         homes
-    }
-
-    pub(super) fn incarnation(&self, side: Side) -> Option<Incarnation> {
-        match self.record(side, &RecordKey::Identity) {
-            Some(Record::Identity { incarnation, .. }) => Some(incarnation),
-            _ => self.memory[side as usize].incarnation,
-        }
     }
 
     /// Whether the node's session records say that the put `id` may already have been accepted. The

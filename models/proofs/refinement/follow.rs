@@ -5,8 +5,9 @@
 //! belong to this node.
 
 use super::CoreStep;
-use super::facts::{Facts, Side};
+use super::facts::Facts;
 use super::horizons::Horizons;
+use super::sides::Side;
 use super::state::{ANY, Fact, Followed, State};
 use super::universe::{DYNAMO, NOTHING, Universe};
 use super::watcher::weak_level;

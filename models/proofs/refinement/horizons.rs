@@ -6,7 +6,7 @@
 //! model's state. Only the model's action `fix_horizon`, in the step that creates the key, can make
 //! the claim true.
 
-use super::facts::Side;
+use super::sides::Side;
 use super::{CoreStep, Deviation, Observed};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::inspect::Layouts;

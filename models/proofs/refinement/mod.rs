@@ -33,6 +33,7 @@ mod follow;
 pub(crate) mod horizons;
 mod lookup;
 pub(crate) mod reaping;
+mod sides;
 mod sloppy;
 mod state;
 #[cfg(test)]
@@ -49,8 +50,8 @@ use dynamo_protocol::node::Node;
 use dynamo_protocol::settings::Settings;
 use dynamo_protocol::store::{Record, RecordKey};
 use dynamo_protocol::versions::Versioning;
-use facts::Side;
 use horizons::Horizons;
+use sides::Side;
 use std::fmt;
 
 /// One call of [`Node::handle`].

@@ -6,7 +6,7 @@
 //! tombstone. A hash does not show which version is older, so the check treats every other version
 //! as stale. This can only make the model's guards stricter.
 
-use super::facts::Side;
+use super::sides::Side;
 use super::state::{Domain, Fact, Followed, Meaning, State, Tables};
 use super::universe::Sort;
 use super::{CoreStep, Deviation};

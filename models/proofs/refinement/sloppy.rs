@@ -6,7 +6,7 @@
 //! users rely on that.
 
 use super::CoreStep;
-use super::facts::Side;
+use super::sides::Side;
 use super::state::Followed;
 use dynamo_protocol::door::{Effect, Input};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};

@@ -6,7 +6,7 @@
 //! refinement check would not notice.
 
 use crate::refinement::CoreStep;
-use crate::refinement::facts::Side;
+use crate::refinement::sides::Side;
 use dynamo_protocol::config::Quorum;
 use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::{Key, RequestId};
