@@ -96,6 +96,7 @@
 //! | part | job |
 //! |---|---|
 //! | `builder.rs`, `engine.rs`, `deadline.rs` | the options of a check: its model, its engine and its limits |
+//! | `run.rs` | turns the options into a query, executes its searches, and returns the report |
 //! | `finder.rs`, [`find`], `ahead.rs`, `monitor.rs` | searches for one run, for front ends that show it step by step |
 //! | `planning/` | the query, the records, the schedule and the verdicts; it executes no search |
 //! | `searching/` | the loop, each kind of search, and the conversion of records to a [`Report`] |
@@ -119,6 +120,7 @@ mod gaps;
 pub(crate) mod monitor;
 pub(crate) mod planning;
 mod report;
+mod run;
 pub(crate) mod searching;
 mod space;
 
@@ -144,13 +146,12 @@ pub use monitor::outcomes_of;
 pub use planning::lemmas::{needs_stale_read, ruling_out};
 pub use planning::schedule::schedule;
 pub use planning::verdicts::Method;
-pub use report::{OutcomeList, Report};
+pub use report::{OutcomeList, Report, Searched};
 pub use searching::decide::decide_with_searches;
 pub(crate) use searching::decide::ways;
 pub use searching::decide::{Decision, Strategy, decide};
 pub use searching::premise::{Outside, Refinement};
 pub use searching::shorten::refutes;
-pub use searching::summary::Searched;
 
 use crate::SOURCES;
 use crate::cluster_model::{Action, ClusterModel, ModelError};

@@ -4,7 +4,6 @@ use super::monitor::UserProperties;
 use super::planning::goal::Goal;
 use super::planning::placed_models::PlacedModels;
 use super::planning::query::GoalGroup;
-use super::searching::summary::Searched;
 use super::space::SearchSpace;
 use super::{Finding, Method, Outcome};
 use crate::cluster_model::{Action, ClusterModel, Kind};
@@ -44,6 +43,40 @@ pub struct Report {
     /// If the clients are a user's own code (an `Application`), this describes them, as in
     /// `3 clients with up to 2 requests each`.
     pub(crate) application: Option<String>,
+}
+
+/// A summary of one search, for `--verbose` and `--json`. `checker/README.md` explains the fields.
+#[derive(Clone, Debug, Default)]
+pub struct Searched {
+    /// The name of the kind of search, such as `full` or `walks`.
+    pub kind: &'static str,
+    /// The name of the rule (row) in the schedule's table that has asked for this search.
+    pub row: &'static str,
+    /// The bound on delays, if the search has one.
+    pub delays: Option<u8>,
+    /// Whether the search has added missed heartbeats to the scenario.
+    pub heartbeats: bool,
+    /// The owners of the keys. `None` if all positions on the ring are alike.
+    pub placement: Option<String>,
+    /// The most states, or steps of random walks, that the schedule has allowed. `None` if
+    /// unlimited.
+    pub budget: Option<u64>,
+    /// The number of states that the search has visited. For random walks, it is the number of
+    /// steps.
+    pub states: u64,
+    /// The number of steps of the extra requests that have tested availability.
+    pub probes: u64,
+    /// The wall-clock time of the search.
+    pub elapsed: Duration,
+    /// The reason why the search has ended.
+    pub end: &'static str,
+    /// The names of the goals for which the search has sought a run.
+    pub asked: Vec<String>,
+    /// The names of the goals for which the search has found a run.
+    pub refuted: Vec<String>,
+    /// The names of the goals for which the search has visited all its runs, and found no run other
+    /// than those that it has recorded.
+    pub cleared: Vec<String>,
 }
 
 /// The reason why a check has ended by itself with open verdicts.

@@ -1,10 +1,10 @@
 //! Executes the loop of searches on one model that the caller has built, and so in one placement of
 //! the keys. Commands that check many variants of a scenario use this in place of a whole `Check`.
 
-use super::summary::Searched;
 use crate::check::deadline::Deadline;
 use crate::check::planning::budgets::FIRST_STATES;
 use crate::check::planning::query::{Aim, Query, Task};
+use crate::check::report::Searched;
 use crate::check::{Method, Verdict};
 use crate::cluster_model::{Action, ClusterModel};
 use crate::scenario::{Property, Switch};

@@ -8,7 +8,7 @@ use crate::check::planning::placed_models::PlacedModels;
 use crate::check::planning::query::{GoalGroup, Query, Task};
 use crate::check::planning::record::{End, Record, Run, Search};
 use crate::check::planning::row_input::Phase;
-use crate::check::report::FixedEffort;
+use crate::check::report::{FixedEffort, Searched};
 use crate::check::space::SearchSpace;
 use crate::check::{Cleared, Decision, Finding, Gap, Method, Report, Runs, Status};
 use crate::cluster_model::model_like;
@@ -364,40 +364,6 @@ impl Query<'_> {
         }
         None
     }
-}
-
-/// A summary of one search, for `--verbose` and `--json`. `checker/README.md` explains the fields.
-#[derive(Clone, Debug, Default)]
-pub struct Searched {
-    /// The name of the kind of search, such as `full` or `walks`.
-    pub kind: &'static str,
-    /// The name of the rule (row) in the schedule's table that has asked for this search.
-    pub row: &'static str,
-    /// The bound on delays, if the search has one.
-    pub delays: Option<u8>,
-    /// Whether the search has added missed heartbeats to the scenario.
-    pub heartbeats: bool,
-    /// The owners of the keys. `None` if all positions on the ring are alike.
-    pub placement: Option<String>,
-    /// The most states, or steps of random walks, that the schedule has allowed. `None` if
-    /// unlimited.
-    pub budget: Option<u64>,
-    /// The number of states that the search has visited. For random walks, it is the number of
-    /// steps.
-    pub states: u64,
-    /// The number of steps of the extra requests that have tested availability.
-    pub probes: u64,
-    /// The wall-clock time of the search.
-    pub elapsed: Duration,
-    /// The reason why the search has ended.
-    pub end: &'static str,
-    /// The names of the goals for which the search has sought a run.
-    pub asked: Vec<String>,
-    /// The names of the goals for which the search has found a run.
-    pub refuted: Vec<String>,
-    /// The names of the goals for which the search has visited all its runs, and found no run other
-    /// than those that it has recorded.
-    pub cleared: Vec<String>,
 }
 
 impl Searched {
