@@ -8,6 +8,8 @@ use serde::{Deserialize, Serialize};
 use std::fs::File;
 use std::io::ErrorKind::{NotFound, UnexpectedEof};
 use std::io::{Read, Seek, SeekFrom, Write};
+use std::ops::Range;
+use std::path::Path;
 use xxhash_rust::xxh3::xxh3_64;
 
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -23,26 +25,16 @@ pub(super) struct SegmentList {
 impl SegmentList {
     /// Validates a list that was read from a checkpoint. The segments' end offsets must be in
     /// order, and must not exceed the length of the file, or of `bytes` if there is no file.
-    /// The segments in `bytes` must also match their checksums. For the segments in a file, `read`
-    /// tests the checksums later.
+    /// The segments in `bytes` must also be readable now. Those in a file are read only when the
+    /// search needs them.
     pub(super) fn is_possible(&self, folder: &Folder) -> bool {
         let length = match &self.file {
             Some(name) => std::fs::metadata(folder.path(name)).map_or(0, |file| file.len()),
             None => self.bytes.len() as u64,
         };
         let is_in_order = self.segments.iter().map(|(end, _)| *end).chain([length]).is_sorted();
-        is_in_order && (self.file.is_some() || self.bytes_have_their_checksums())
-    }
-
-    fn bytes_have_their_checksums(&self) -> bool {
-        let mut start = 0;
-        for &(end, sum) in &self.segments {
-            if xxh3_64(&self.bytes[start..end as usize]) != sum {
-                return false;
-            }
-            start = end as usize;
-        }
-        true
+        let is_readable = |index| self.read(folder, index, &mut Vec::new()).is_ok();
+        is_in_order && (self.file.is_some() || (0..self.segments.len()).all(is_readable))
     }
 
     pub(super) fn bytes(&self) -> u64 {
@@ -50,7 +42,8 @@ impl SegmentList {
     }
 
     /// Returns the segment with this index. If the segment is in a file, it is read into `buffer`.
-    /// If there is no such segment, the result is empty.
+    /// If there is no such segment, the result is empty. Fails if the segment does not match its
+    /// checksum.
     pub(super) fn read<'a>(
         &'a self,
         folder: &Folder,
@@ -59,24 +52,36 @@ impl SegmentList {
     ) -> Result<&'a [u8], SpillError> {
         let Some(&(end, sum)) = self.segments.get(index) else { return Ok(&[]) };
         let start = index.checked_sub(1).map_or(0, |before| self.segments[before].0);
-        if start == end {
-            return Ok(&[]);
+        let path = || folder.path(self.file.as_deref().unwrap_or_default());
+        let segment = match self.file {
+            None => &self.bytes[start as usize..end as usize],
+            Some(_) if start == end => return Ok(&[]),
+            Some(_) => read_range(&path(), start..end, buffer)?,
+        };
+        if xxh3_64(segment) == sum { Ok(segment) } else { Err(SpillError::Damaged(path())) }
+    }
+}
+
+/// Reads the bytes in `range` of a file into `buffer`. A file that is missing or too short counts as
+/// damaged.
+fn read_range<'a>(
+    path: &Path,
+    range: Range<u64>,
+    buffer: &'a mut Vec<u8>,
+) -> Result<&'a [u8], SpillError> {
+    let len = (range.end - range.start) as usize;
+    buffer.resize(len.max(buffer.len()), 0);
+    let bytes = &mut buffer[..len];
+    let read = File::open(path).and_then(|mut file| {
+        file.seek(SeekFrom::Start(range.start))?;
+        file.read_exact(bytes)
+    });
+    match read {
+        Ok(()) => Ok(bytes),
+        Err(error) if matches!(error.kind(), NotFound | UnexpectedEof) => {
+            Err(SpillError::Damaged(path.into()))
         }
-        let Some(name) = &self.file else { return Ok(&self.bytes[start as usize..end as usize]) };
-        let (path, len) = (folder.path(name), (end - start) as usize);
-        buffer.resize(len.max(buffer.len()), 0);
-        let segment = &mut buffer[..len];
-        let read = File::open(&path).and_then(|mut file| {
-            file.seek(SeekFrom::Start(start))?;
-            file.read_exact(segment)
-        });
-        match read {
-            Ok(()) if xxh3_64(segment) == sum => Ok(segment),
-            Err(error) if !matches!(error.kind(), NotFound | UnexpectedEof) => {
-                Err(io("read", &path)(error))
-            }
-            _ => Err(SpillError::Damaged(path)),
-        }
+        Err(error) => Err(io("read", path)(error)),
     }
 }
 
