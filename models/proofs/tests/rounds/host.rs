@@ -4,8 +4,8 @@
 //! only advances. The rules in this file check that no step changes such a fact in the other
 //! direction. Each rule is named after the model's guard.
 
-use crate::disk::{Disk, Entry};
 use crate::{Checked, Variant, require};
+use dynamo_fixtures::numbered_disk::{NumberedDisk, NumberedRecord};
 use dynamo_protocol::door::{Ambient, Effect, Input, Note, Start, Timer};
 use dynamo_protocol::ids::{ClientId, Key, NodeId};
 use dynamo_protocol::inspect::doubted_with;
@@ -33,7 +33,7 @@ pub(crate) struct Facts {
 
 #[derive(Clone)]
 pub(crate) struct Host {
-    pub(crate) node: Node<Disk>,
+    pub(crate) node: Node<NumberedDisk>,
     pub(crate) timers: BTreeSet<Timer>,
     pub(crate) facts: Facts,
     neighbours: BTreeSet<NodeId>,
@@ -46,7 +46,7 @@ pub(crate) struct Host {
 
 impl Host {
     pub(crate) fn start(
-        mut node: Node<Disk>,
+        mut node: Node<NumberedDisk>,
         (start, life): (Start, Incarnation),
         variant: Variant,
         network: &mut Network,
@@ -210,7 +210,7 @@ impl Host {
     fn only_merges(&self, input: &Input) -> Checked<bool> {
         let (disk, mut has_changed) = (self.node.store(), false);
         for (name, old) in &disk.before_step {
-            let (old, new) = (old.as_ref().and_then(Entry::object), disk.object(name));
+            let (old, new) = (old.as_ref().and_then(NumberedRecord::object), disk.object(name));
             has_changed |= old != new;
             if old == new || is_of_request(input) {
                 continue;

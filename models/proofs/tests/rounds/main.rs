@@ -6,7 +6,6 @@
 //! invariant or a theorem of the model. Only the rules `rounds_end` and `equal_trees` are not in
 //! the model.
 
-mod disk;
 mod host;
 mod idle;
 mod plan;

@@ -1,9 +1,9 @@
 //! Generates a random test plan (a cluster, its requests and its faults), and runs it.
 
-use crate::disk::Disk;
 use crate::host::{Host, Network, is_of_request};
 use crate::idle::Cluster;
 use crate::{Checked, Core, Rng, require};
+use dynamo_fixtures::numbered_disk::NumberedDisk;
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ambient, Input, Start};
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId, Value};
@@ -153,7 +153,7 @@ impl Run {
         let config = Arc::new(plan.config(core, &mut rng));
         let (mut hosts, mut network) = (Vec::new(), Vec::new());
         for id in 0..plan.size.0 {
-            let node = Node::new(config.clone(), NodeId(id), Disk::default());
+            let node = Node::new(config.clone(), NodeId(id), NumberedDisk::default());
             let start = (Start::Bootstrap { incarnation: Incarnation(id) }, Incarnation(id));
             hosts.push(Rc::new(Host::start(node, start, core.variant, &mut network)?));
         }
@@ -229,7 +229,7 @@ impl Run {
             Fault::Suspected | Fault::Isolated | Fault::FullDisk => return Ok(()),
             Fault::Crash => (disk.crashed(), Start::Restart { latest }),
             Fault::CrashWithoutTrees => (disk.crashed().without_trees(), Start::Restart { latest }),
-            Fault::LostDisk => (Disk::default(), Start::Amnesia { incarnation, latest }),
+            Fault::LostDisk => (NumberedDisk::default(), Start::Amnesia { incarnation, latest }),
             Fault::Backup => (backup.crashed(), Start::Restored { incarnation, latest }),
             Fault::UnnoticedBackup => (backup.crashed(), Start::Restart { latest }),
         };
