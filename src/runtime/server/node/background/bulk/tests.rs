@@ -9,7 +9,8 @@ use crate::delays::Lengths;
 use crate::gossip::Pace;
 use crate::node::{About, Boot, FirstStep, Now, Server, Started};
 use crate::trees::WithTrees;
-use dynamo_fixtures::{Disk, object};
+use dynamo_fixtures::numbered_disk::NumberedDisk;
+use dynamo_fixtures::object;
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::Input;
 use dynamo_protocol::door::{Effect, Effects, Note, Start, Timer};
@@ -17,8 +18,6 @@ use dynamo_protocol::message::{AnyLayout, SameLayout};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::{Layout, Member, Strategy};
 use dynamo_protocol::settings::Settings;
-use dynamo_protocol::store::Record;
-use dynamo_protocol::store::{Durability, Store};
 use dynamo_protocol::versions::{Incarnation, NewVersion, Stamp};
 use dynamo_transport::codec::Frame;
 use dynamo_transport::endpoint::QUEUE_BYTES;
@@ -26,52 +25,7 @@ use dynamo_transport::inquiry::Horizons;
 use dynamo_transport::status::Digests;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::ops::Bound::{self, Unbounded};
 use std::sync::Arc;
-
-/// A store that numbers its records in the order of their creation. Its `skim_old` skips every
-/// record that is newer than the reader's horizon, which is the worst case for a scan.
-#[derive(Default)]
-struct NumberedDisk {
-    disk: Disk,
-    numbers: BTreeMap<RecordKey, u64>,
-    creations: u64,
-    horizons: BTreeMap<NodeId, u64>,
-}
-
-impl Store for NumberedDisk {
-    fn get(&self, name: &RecordKey) -> Option<Record> {
-        self.disk.get(name)
-    }
-
-    fn next(&self, after: Option<&RecordKey>) -> Option<(RecordKey, Record)> {
-        self.disk.next(after)
-    }
-
-    fn put(&mut self, name: RecordKey, record: Record, durability: Durability) {
-        self.creations += 1;
-        self.numbers.entry(name.clone()).or_insert(self.creations);
-        self.disk.put(name, record, durability);
-    }
-
-    fn remove(&mut self, name: &RecordKey, durability: Durability) {
-        self.numbers.remove(name);
-        self.disk.remove(name, durability);
-    }
-
-    fn fix_horizon(&mut self, reader: NodeId) {
-        self.horizons.insert(reader, self.creations);
-    }
-
-    fn skim_old(
-        &self,
-        from: Bound<&RecordKey>,
-        reader: NodeId,
-    ) -> Option<(RecordKey, Option<Record>)> {
-        let (mut later, horizon) = (self.numbers.range((from, Unbounded)), self.horizons[&reader]);
-        later.find(|(_, number)| **number <= horizon).map(|(name, _)| (name.clone(), None))
-    }
-}
 
 type Owner = Server<WithTrees<NumberedDisk>>;
 
