@@ -14,7 +14,7 @@
 use super::codec::Frame;
 use crate::leg::Leg;
 use crate::moment::Moment;
-use std::collections::BTreeMap;
+use foldhash::HashMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -89,7 +89,7 @@ impl<T: Moment> BatchPause<T> {
 }
 
 /// Which side of a link has sent a ping: this endpoint (`We`) or the remote one (`They`).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Pinger {
     We,
     They,
@@ -97,7 +97,7 @@ enum Pinger {
 
 /// The time of the last ping between this endpoint and each address, in each direction.
 #[derive(Debug, Default)]
-pub(super) struct RecentPings(BTreeMap<(SocketAddr, Pinger), Duration>);
+pub(super) struct RecentPings(HashMap<(SocketAddr, Pinger), Duration>);
 
 impl RecentPings {
     #[inline]

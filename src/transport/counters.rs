@@ -3,7 +3,7 @@
 
 use crate::codec::Refused;
 use dynamo_protocol::door::{Ignored, Note};
-use std::collections::BTreeMap;
+use foldhash::HashMap;
 use std::fmt;
 
 /// The names of a node's counters, except those of [`Refused`] and of injected faults.
@@ -22,7 +22,7 @@ const OF_A_NODE: &str = "\
 
 /// Counters that start at 0. They print as `name=value name=value`, sorted by name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Counters(BTreeMap<&'static str, u64>);
+pub struct Counters(HashMap<&'static str, u64>);
 
 impl Counters {
     /// Returns all of a node's counters, set to 0. They must be exported from the start, because
@@ -41,11 +41,16 @@ impl Counters {
     }
 
     pub fn add_all(&mut self, others: &Counters) {
-        others.iter().for_each(|(name, value)| self.add(name, value as usize));
+        for (name, value) in &others.0 {
+            *self.0.entry(name).or_default() += value;
+        }
     }
 
+    /// Returns the counters, sorted by name.
     pub fn iter(&self) -> impl Iterator<Item = (&'static str, u64)> + '_ {
-        self.0.iter().map(|(name, value)| (*name, *value))
+        let mut sorted = Vec::from_iter(self.0.iter().map(|(name, value)| (*name, *value)));
+        sorted.sort_unstable();
+        sorted.into_iter()
     }
 
     pub fn get(&self, name: &str) -> u64 {
@@ -55,7 +60,7 @@ impl Counters {
 
 impl fmt::Display for Counters {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (i, (name, value)) in self.0.iter().enumerate() {
+        for (i, (name, value)) in self.iter().enumerate() {
             write!(f, "{}{name}={value}", if i == 0 { "" } else { " " })?;
         }
         Ok(())

@@ -177,6 +177,9 @@ impl<T: Moment> Fragments<T> {
     /// if the frame is too large. No answer is larger than the datagrams that caused it. So an
     /// attacker who forges a victim's address cannot use this node to flood the victim.
     pub fn acknowledge(&mut self) -> Vec<(SocketAddr, Vec<u8>)> {
+        if !self.owes_acknowledgements() {
+            return Vec::new();
+        }
         let unacknowledged = std::mem::take(&mut self.unacknowledged).into_iter();
         let datagram = |(name, max_bytes): (Name, usize)| {
             let (from, message) = name;

@@ -5,7 +5,7 @@ use dynamo_protocol::message::{Message, Role};
 
 /// The kind of a message in the WARS latency model: write, acknowledgement, read or response. A
 /// message that belongs to no put or get counts as an acknowledgement.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Leg {
     /// W: a write on its way to a replica.
     Write,

@@ -4,12 +4,14 @@
 //! [`level`] says how many answers one request needs.
 
 pub mod level;
+mod nodes;
 
 use crate::ids::NodeId;
 use crate::message::Replicas;
 use crate::quorum::level::Demand;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
+use nodes::FewNodes;
 use serde::{Deserialize, Serialize};
 
 /// Counts the answers to one request, from the replicas that it was sent to.
@@ -20,9 +22,9 @@ pub struct Tally {
     /// quorum in each set. If the list is empty, there is one quorum among all replicas that were
     /// asked.
     quorums: Vec<BTreeSet<NodeId>>,
-    silent: BTreeSet<NodeId>,
-    yes: BTreeSet<NodeId>,
-    no: BTreeSet<NodeId>,
+    silent: FewNodes,
+    yes: FewNodes,
+    no: FewNodes,
     /// Maps each fallback that was asked to the owner that it replaces. During a layout change, a
     /// node can be a fallback in one layout and an owner in the other. In the quorum of the layout
     /// where it is an owner, it counts for itself.
@@ -158,14 +160,14 @@ impl Tally {
     /// Counts an acceptance. A node that was not asked, or that has answered before, does not
     /// count.
     pub fn accept(&mut self, from: NodeId) {
-        if self.silent.remove(&from) {
+        if self.silent.remove(from) {
             self.yes.insert(from);
         }
     }
 
     /// Counts a refusal. A node that was not asked, or that has answered before, does not count.
     pub fn refuse(&mut self, from: NodeId) {
-        if self.silent.remove(&from) {
+        if self.silent.remove(from) {
             self.no.insert(from);
         }
     }
@@ -215,7 +217,7 @@ impl Tally {
 
     /// Returns how close the tally is to `demand`, one condition of a request's consistency level.
     pub(crate) fn score_for(&self, demand: &Demand) -> Score {
-        let answers = |nodes: &BTreeSet<NodeId>, owner: NodeId| {
+        let answers = |nodes: &FewNodes, owner: NodeId| {
             // A node counts for only one owner: for itself, or for the owner that it replaces.
             nodes.iter().any(|&node| match self.home_in(node, demand.owners.contains(&node)) {
                 Some(home) => demand.counts_fallbacks && home == owner,
@@ -265,7 +267,7 @@ impl Tally {
     }
 
     pub fn asked(&self) -> impl Iterator<Item = Target> + '_ {
-        let nodes = [&self.silent, &self.yes, &self.no].into_iter().flatten();
+        let nodes = self.silent.iter().chain(&*self.yes).chain(&*self.no);
         nodes.map(|&node| Target { node, home: self.home(node) })
     }
 

@@ -1,19 +1,20 @@
 //! The timers that the core has set, in the order of their deadlines.
 
 use dynamo_protocol::door::Timer;
-use std::collections::{BTreeMap, BTreeSet};
+use foldhash::HashMap;
+use std::collections::BTreeSet;
 
 /// The running timers. `T` is a point in real or simulated time. Each timer has at most one
 /// deadline.
 #[derive(Debug)]
 pub struct Timers<T> {
-    deadlines: BTreeMap<Timer, T>,
+    deadlines: HashMap<Timer, T>,
     queue: BTreeSet<(T, Timer)>,
 }
 
 impl<T> Default for Timers<T> {
     fn default() -> Timers<T> {
-        Timers { deadlines: BTreeMap::new(), queue: BTreeSet::new() }
+        Timers { deadlines: HashMap::default(), queue: BTreeSet::new() }
     }
 }
 

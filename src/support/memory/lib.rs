@@ -135,6 +135,11 @@ fn kibibytes(text: &str, name: &str) -> Option<u64> {
 
 /// The number that follows `name` at the beginning of a line.
 fn value(text: &str, name: &str) -> Option<u64> {
-    let mut lines = text.lines().map(str::split_whitespace);
-    lines.find_map(|mut words| (words.next()? == name).then(|| words.next()?.parse().ok())?)
+    let mut rests = text.lines().filter_map(|line| line.strip_prefix(name));
+    rests
+        .find(|rest| rest.starts_with(char::is_whitespace))?
+        .split_whitespace()
+        .next()?
+        .parse()
+        .ok()
 }

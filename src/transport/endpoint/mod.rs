@@ -27,6 +27,7 @@ use crate::leg::Leg;
 use addressee::{Destination, frame_id};
 use contacts::Contact;
 use dynamo_protocol::ids::NodeId;
+use foldhash::HashMap;
 use sharing::Lane;
 use stamps::Stamps;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -131,8 +132,8 @@ pub struct Endpoint {
     queued: Vec<(Destination, Packed)>,
     /// For each receiver and kind of message, the index in `queued` of a datagram to which more
     /// frames can be added.
-    open: BTreeMap<(SocketAddr, Lane), usize>,
-    contacts: BTreeMap<SocketAddr, Contact>,
+    open: HashMap<(SocketAddr, Lane), usize>,
+    contacts: HashMap<SocketAddr, Contact>,
     stamps: Stamps,
     /// Datagrams that may be sent now.
     ready: VecDeque<(Datagram, Batching)>,
@@ -429,9 +430,8 @@ impl Endpoint {
         match next {
             Some(_) => self.counters.count("sent"),
             None => {
-                for tally in [self.to_peers.take_tally(), self.to_clients.take_tally()] {
-                    tally.iter().for_each(|(name, count)| self.counters.add(name, count as usize));
-                }
+                self.counters.add_all(&self.to_peers.take_tally());
+                self.counters.add_all(&self.to_clients.take_tally());
             }
         }
         let (datagram, batching) = next?;

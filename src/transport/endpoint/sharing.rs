@@ -6,7 +6,7 @@ use crate::codec::{Frame, Packed};
 use crate::leg::Leg;
 
 /// A class of small frames. Two frames may share a datagram only if they have the same `Lane`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Lane {
     /// Forwarded puts. They need their own datagrams, because a datagram names only one receiver:
     /// these puts name the receiver's alias, and other frames name its id.

@@ -21,8 +21,8 @@ pub(crate) mod large;
 
 use dynamo_protocol::ids::{Key, RequestId};
 use dynamo_protocol::limits::MAX_OBJECT_BYTES;
+use foldhash::HashMap;
 use large::LargeRequests;
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -86,8 +86,8 @@ struct Window {
 #[derive(Debug)]
 pub(crate) struct Admission {
     target: Duration,
-    waiting: BTreeMap<RequestId, Waiting>,
-    of_address: BTreeMap<SocketAddr, usize>,
+    waiting: HashMap<RequestId, Waiting>,
+    of_address: HashMap<SocketAddr, usize>,
     of_group: Vec<u16>,
     pub(crate) large: LargeRequests,
     window: Window,
@@ -111,8 +111,8 @@ impl Admission {
     pub(crate) fn new(request_timeout: Duration) -> Admission {
         Admission {
             target: request_timeout / 20,
-            waiting: BTreeMap::new(),
-            of_address: BTreeMap::new(),
+            waiting: HashMap::default(),
+            of_address: HashMap::default(),
             of_group: vec![0; KEY_GROUPS as usize],
             large: LargeRequests::new(request_timeout),
             window: Window::default(),
@@ -167,7 +167,9 @@ impl Admission {
     }
 
     pub(crate) fn end_all(&mut self) {
-        Vec::from_iter(self.waiting.keys().copied()).into_iter().for_each(|id| _ = self.end(id));
+        self.waiting.clear();
+        self.of_address.clear();
+        self.of_group.fill(0);
     }
 
     /// Whether the node's queues are about as short as admission control can make them, so that

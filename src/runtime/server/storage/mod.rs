@@ -87,8 +87,9 @@ static SINGLES: [RecordKey; 6] = {
     [Identity, Sessions, Refill, Membership, Staged, Founding]
 };
 
-fn is_single(name: &RecordKey) -> bool {
-    SINGLES.iter().any(|single| discriminant(single) == discriminant(name))
+/// Returns the position of `name` in [`SINGLES`], if it is there.
+fn single(name: &RecordKey) -> Option<usize> {
+    SINGLES.iter().position(|single| discriminant(single) == discriminant(name))
 }
 
 /// Why a record cannot be read.
@@ -106,7 +107,7 @@ pub struct Log<F> {
     versioning: Option<Versioning>,
     index: Index,
     /// A cache of the records named in [`SINGLES`], because every request reads them.
-    singles: BTreeMap<RecordKey, Record>,
+    singles: [Option<Record>; SINGLES.len()],
     /// The length of each file except the last, by file number.
     sealed: BTreeMap<u64, u64>,
     /// The number of the last file. The next batch is written to it at offset `end`.
@@ -192,8 +193,8 @@ impl<F: Files> Log<F> {
     }
 
     pub fn get(&self, name: &RecordKey) -> Result<Option<Record>, Failure> {
-        if is_single(name) {
-            return Ok(self.singles.get(name).cloned());
+        if let Some(single) = single(name) {
+            return Ok(self.singles[single].clone());
         }
         self.index.get(&Name::of(name)).map(|place| self.read(place)).transpose()
     }
@@ -204,7 +205,8 @@ impl<F: Files> Log<F> {
         // Use the cached record if there is one. This matters for the membership record, which
         // takes as long to decode as a hundred puts. In a store without hints, every search for the
         // next hint can end at that record.
-        let record = self.singles.get(&name).cloned().map_or_else(|| self.read(place), Ok)?;
+        let cached = single(&name).and_then(|single| self.singles[single].clone());
+        let record = cached.map_or_else(|| self.read(place), Ok)?;
         Ok(Some((name, record)))
     }
 
@@ -226,8 +228,8 @@ impl<F: Files> Log<F> {
 
     /// Adds a record to the pending batch. The next commit writes it to disk.
     pub fn put(&mut self, name: RecordKey, record: &Record) {
-        if is_single(&name) {
-            self.singles.insert(name.clone(), record.clone());
+        if let Some(single) = single(&name) {
+            self.singles[single] = Some(record.clone());
         }
         let at = self.begin_entry(&name);
         let end = self.batch.len();
@@ -243,7 +245,9 @@ impl<F: Files> Log<F> {
     /// Removes a record if it exists.
     pub fn remove(&mut self, name: &RecordKey) {
         if self.index.remove(&Name::of(name)) {
-            self.singles.remove(name);
+            if let Some(single) = single(name) {
+                self.singles[single] = None;
+            }
             let at = self.begin_entry(name);
             self.batch[at - 4..at].copy_from_slice(&REMOVED.to_le_bytes());
         }

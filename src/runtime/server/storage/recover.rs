@@ -57,9 +57,9 @@ impl<F: Files> Log<F> {
         // If the disk was written with another versioning scheme, the configuration is wrong and
         // the objects are not damaged. So scan again without checking the scheme. The core will
         // refuse to start with that configuration.
-        if let Some(Record::Identity { versioning: stored, .. }) =
-            opened.log.singles.get(&RecordKey::Identity)
-            && versioning != Some(*stored)
+        if let Ok(Some(Record::Identity { versioning: stored, .. })) =
+            opened.log.get(&RecordKey::Identity)
+            && versioning != Some(stored)
         {
             versioning = None;
         }
@@ -81,7 +81,7 @@ impl<F: Files> Log<F> {
             files,
             versioning,
             index: Index::default(),
-            singles: BTreeMap::new(),
+            singles: Default::default(),
             sealed: BTreeMap::new(),
             current: 0,
             end: 0,
@@ -134,10 +134,10 @@ impl<F: Files> Log<F> {
         } else if tail_bytes > 0 {
             log.files.cut(log.current, log.end)?;
         }
-        for name in &SINGLES {
+        for (single, name) in SINGLES.iter().enumerate() {
             let Some(place) = log.index.get(&Name::of(name)) else { continue };
             match log.read(place) {
-                Ok(record) => _ = log.singles.insert(name.clone(), record),
+                Ok(record) => log.singles[single] = Some(record),
                 // The scan has just read these bytes successfully, so the disk or the memory is
                 // unreliable. Fail instead of treating the record as lost.
                 Err(Failure::Unread(_)) => return Err(io::ErrorKind::InvalidData.into()),

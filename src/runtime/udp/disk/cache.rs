@@ -8,6 +8,7 @@ use dynamo_protocol::encoding;
 use dynamo_protocol::ids::Key;
 use dynamo_protocol::message::{Message, Operation, SameLayout};
 use dynamo_protocol::store::Record;
+use foldhash::fast::RandomState;
 use quick_cache::{Weighter, unsync};
 use std::cell::RefCell;
 
@@ -23,7 +24,7 @@ const USUAL_ENTRIES: usize = 128 << 10;
 const LIMIT_STEP: u64 = 1 << 20;
 
 pub(super) struct Cache {
-    objects: RefCell<unsync::Cache<Key, Box<[u8]>, Bytes>>,
+    objects: RefCell<unsync::Cache<Key, Box<[u8]>, Bytes, RandomState>>,
     is_in_get: bool,
 }
 
@@ -38,8 +39,9 @@ impl Weighter<Key, Box<[u8]>> for Bytes {
 impl Cache {
     /// Creates a cache that takes nothing until [`Cache::limit`] gives it room.
     pub(super) fn new() -> Cache {
-        let objects = unsync::Cache::with_weighter(USUAL_ENTRIES, 0, Bytes).into();
-        Cache { objects, is_in_get: false }
+        let objects =
+            unsync::Cache::with(USUAL_ENTRIES, 0, Bytes, Default::default(), Default::default());
+        Cache { objects: objects.into(), is_in_get: false }
     }
 
     /// Limits the cache to about `bytes`, and evicts what no longer fits.

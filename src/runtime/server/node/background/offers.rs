@@ -18,7 +18,7 @@ impl Offers {
     /// Counts the hints that `effects` send to their owners, and those that the owners have
     /// confirmed. Returns the owners that have now confirmed their whole batch.
     pub(crate) fn follow(&mut self, effects: &[Effect]) -> Vec<NodeId> {
-        let mut offered: BTreeMap<NodeId, usize> = BTreeMap::new();
+        let mut offered = Vec::new();
         let mut done = Vec::new();
         for effect in effects {
             match effect {
@@ -26,9 +26,7 @@ impl Offers {
                     to,
                     message: Message::SameLayout(SameLayout::Handoff { .. }),
                     ..
-                } => {
-                    *offered.entry(*to).or_default() += 1;
-                }
+                } => offered.push(*to),
                 Effect::Note(Note::ReleasedHint(home)) => {
                     let left = self.0.get(home).map_or(0, |left| left.saturating_sub(1));
                     if left > 0 {
@@ -42,7 +40,10 @@ impl Offers {
         }
         // Replace each owner's count of unconfirmed hints, and do not add to it. A new batch
         // includes the hints of the previous batch that are still unconfirmed.
-        self.0.extend(offered);
+        offered.sort_unstable();
+        for batch in offered.chunk_by(NodeId::eq) {
+            self.0.insert(batch[0], batch.len());
+        }
         done
     }
 }

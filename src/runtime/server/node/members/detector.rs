@@ -130,6 +130,10 @@ impl Server {
     /// frame. The core stops suspecting a member after a while, or at a message from it. It may also
     /// drop an answer that the detector has counted.
     pub(crate) fn renew_suspicions(&mut self) {
+        let is_any_stopping = self.closing.stopping(self.base.now.at).next().is_some();
+        if self.base.detector.reported.is_empty() && !is_any_stopping {
+            return;
+        }
         let has_answered = |member: &NodeId| {
             self.base.detector.reported.contains(member) && !self.base.detector.is_silent(*member)
         };

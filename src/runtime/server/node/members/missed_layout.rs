@@ -15,7 +15,6 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::View;
 use dynamo_protocol::message::{AnyLayout, Message};
 use std::collections::BTreeMap;
-use std::mem::take;
 use std::net::SocketAddr;
 
 /// The delayed messages.
@@ -68,7 +67,7 @@ impl Server {
     }
 
     fn deliver_answers(&mut self) {
-        for answer in take(&mut self.missed_layout.answers).into_values() {
+        while let Some((_, answer)) = self.missed_layout.answers.pop_first() {
             self.step(answer);
         }
     }
