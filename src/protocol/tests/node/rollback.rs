@@ -4,7 +4,7 @@
 use super::town::{Town, member};
 use dynamo_fixtures::*;
 use dynamo_protocol::door::{Effect, Ignored, Input, Note, Timer};
-use dynamo_protocol::ids::{ClientId, RequestId};
+use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
 use dynamo_protocol::limits::MAX_CONTEXT_ACTORS;
 use dynamo_protocol::membership::Step;
 use dynamo_protocol::message::{Answer, AnyLayout, Message, Refusal};
@@ -403,4 +403,23 @@ fn a_new_disk_sends_no_counter_to_a_neighbour_that_has_never_answered() {
     n0.take(verify());
     n0.hear(1, knows(7));
     assert_eq!(sent(&n0.restarted().take(Input::Mark)), [(1, marked(7 + LEAP + 2))]);
+}
+
+#[test]
+fn a_digest_covers_the_silent_peers_and_the_counters_that_a_node_vouches_for() {
+    let after = |input: Input| {
+        let mut n0 = USUAL.node(0);
+        n0.hear(1, marked(7));
+        n0.take(input);
+        n0
+    };
+    let peer = NodeId(2);
+    let (mut suspects, silent) = (after(Input::Suspect(peer)), after(Input::Silent(peer)));
+    assert!(suspects.node.suspects().eq(silent.node.suspects()));
+    assert_ne!(suspects.node.digest(), silent.node.digest());
+
+    let before = suspects.node.clone();
+    suspects.hear(1, ask());
+    assert_eq!(suspects.node.store(), before.store());
+    assert_ne!(suspects.node.digest(), before.digest());
 }
