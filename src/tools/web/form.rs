@@ -91,7 +91,7 @@ pub(crate) fn setting(key: &str, cluster: &Cluster, query: &Query) -> Markup {
         [] => Number(1, MAX_NODES.into()),
         names => Choice(names),
     };
-    Field(key, label, control, "").show(query.get(key).unwrap_or(&value))
+    Field(key, label, control, "").show(query.typed(key).unwrap_or(&value))
 }
 
 /// Renders the form fields for the cluster's settings, the number of faults and the message delays.
@@ -102,7 +102,7 @@ pub(crate) fn fields(cluster: &Cluster, query: &Query, faults: u8, delays: &str)
     let measured = NAMES.map(|name| (name, measured_at(name)));
     let how_likely = "Delays, for \u{201c}how likely\u{201d}";
     html! {
-        (Field("nodes", "Nodes", Number(1, MAX_NODES.into()), "").show(query.get("nodes").unwrap_or(&cluster.nodes.to_string())))
+        (Field("nodes", "Nodes", Number(1, MAX_NODES.into()), "").show(query.typed("nodes").unwrap_or(&cluster.nodes.to_string())))
         @for (key, _) in FIELDS { (setting(key, cluster, query)) }
         (Field("faults", most, Choice(&known), "").show(&faults.to_string()))
         (Field("delays", how_likely, Choice(&measured), "").show(delays))

@@ -74,7 +74,12 @@ impl Query {
 
     /// The value of a field; `None` if it is missing or empty.
     pub fn get(&self, field: &str) -> Option<&str> {
-        self.fields.get(field).map(String::as_str).filter(|value| !value.is_empty())
+        self.typed(field).filter(|value| !value.is_empty())
+    }
+
+    /// The value of a field, even if it is empty. A form shows this text beside its refusal.
+    pub(crate) fn typed(&self, field: &str) -> Option<&str> {
+        self.fields.get(field).map(String::as_str)
     }
 
     /// Whether a field is there, even if it is empty.

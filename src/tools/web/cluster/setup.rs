@@ -52,6 +52,10 @@ impl Plan {
         let field = |name: &str| FIELDS.iter().find(|field| field.0 == name);
         let number = |name| field(name).expect("it is in the form").number(query);
         let (nodes, bits) = (number("nodes")?, number("bits")?);
+        // An empty field must be refused here, because `given` takes it for a missing one.
+        for name in ["n", "r", "w"] {
+            query.number(name)?;
+        }
         let given = |key: &str| query.get(key).or_else(|| Some(field(key)?.3)).map(Into::into);
         let settings = Settings::new(1, 1, 1).with(Some(nodes), given);
         let settings = settings.map_err(Refusal::of_setting)?;
@@ -83,7 +87,7 @@ impl Plan {
 
 /// The page with the form, and the link that starts the cluster.
 pub(super) fn page(query: &Query, can_be_real: bool, running: Vec<(u64, Plan)>) -> Markup {
-    let shown = |field: &Field<'_>| field.show(query.get(field.0).unwrap_or(field.3));
+    let shown = |field: &Field<'_>| field.show(query.typed(field.0).unwrap_or(field.3));
     let place = if can_be_real {
         &FIELDS[5]
     } else {

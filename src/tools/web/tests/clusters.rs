@@ -151,3 +151,14 @@ fn a_fourth_cluster_is_refused_and_the_first_keeps_running() {
     assert_eq!(starts.map(|page| page.contains("3 clusters are running")), [false, false, true]);
     assert!(!ask_with(&town.clusters, &town.tick).contains("has stopped"));
 }
+
+#[test]
+fn an_empty_number_starts_no_cluster() {
+    let clusters = Clusters::default();
+    for field in ["nodes", "n", "r", "w"] {
+        let started = ask_with(&clusters, &format!("!start?{field}="));
+        assert_eq!(asked(&started, "data-field"), [field], "{started}");
+        let form = ask_with(&clusters, &format!("cluster?{field}="));
+        assert!(form.contains(r#"value="""#) && !form.contains("Start the cluster"), "{form}");
+    }
+}
