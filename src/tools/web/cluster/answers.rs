@@ -8,6 +8,7 @@ use dynamo_protocol::message::{Answer, Replicas};
 use dynamo_protocol::versions::{Context, Written};
 use dynamo_protocol::words::visible;
 use dynamo_simulator::live::name_of_answer;
+use dynamo_simulator::pbs::Histogram;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum number of answered requests that the page shows. The same limit applies to requests
@@ -20,6 +21,8 @@ pub(super) struct Answers {
     pub(super) waiting: BTreeMap<u64, (Row, String)>,
     /// All of the user's requests that have ended, for the export as CSV or JSON.
     pub(super) finished: Vec<Row>,
+    /// Latency of the user's gets and puts that have succeeded. A delete counts as a put.
+    pub(super) latency: [Histogram; 2],
     /// The latest `MAX_ANSWERS` answers, newest first, which the page shows.
     answered: Vec<Answered>,
     /// The context of the user's latest read of each key.
@@ -71,10 +74,18 @@ impl Answers {
             let is_before_delete = ticket.is_some_and(|ticket| self.before_delete.remove(&ticket));
             let deleting_node = if is_before_delete { row.node } else { None };
             row.result = answer.as_ref().map_or("given-up", name_of_answer);
+            row.took_ms = to_microseconds(ended_ms - row.at_ms);
+            match answer {
+                Ok(Answer::Found { .. } | Answer::NotFound { .. }) => {
+                    self.latency[0].record(row.took_ms)
+                }
+                Ok(Answer::Stored { .. }) => self.latency[1].record(row.took_ms),
+                _ => {}
+            }
             let (answer, values) = in_words(answer);
             if ticket.is_some() {
                 row.value = row.value.or((!values.is_empty()).then(|| values.join(", ")));
-                self.finished.push(Row { took_ms: to_microseconds(ended_ms - row.at_ms), ..row });
+                self.finished.push(row);
             }
             self.show(Answered { key: key.clone(), node, request, answer, values });
             match deleting_node {

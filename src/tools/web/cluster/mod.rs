@@ -102,7 +102,7 @@ pub struct Snapshot {
     pub finished: u64,
     /// Whether the load's clients are still sending requests.
     pub is_loaded: bool,
-    /// Latency of gets and of puts, in milliseconds.
+    /// Latency of the gets and of the puts that have succeeded, in milliseconds.
     pub latency: [Histogram; 2],
     /// Counts of stale gets, grouped by the time since the key's latest write was acknowledged.
     pub staleness: dynamo_simulator::Staleness,
@@ -145,6 +145,9 @@ impl Watched {
             self.answers.give_up(number, sight.now_ms);
         }
         sight.finished += self.answers.finished.len() as u64;
+        for (all, by_hand) in sight.latency.iter_mut().zip(&self.answers.latency) {
+            all.add(by_hand);
+        }
         sight
     }
 }

@@ -1,4 +1,4 @@
-//! Renders the statistics of a load: latencies, and observed and predicted stale reads.
+//! Renders the statistics of the requests: latencies, and observed and predicted stale reads.
 
 use super::{Plan, Snapshot};
 use dynamo_latency::{Latency, Legs};
@@ -25,7 +25,7 @@ pub(super) fn numbers(plan: &Plan, sight: &Snapshot) -> Markup {
     let rows = [("Gets", &sight.latency[0]), ("Puts", &sight.latency[1])];
     html! {
         table {
-            thead { tr { th { "Many requests" } th { "answered" } th { "mean" } th { "median" } th { "99 %" } th { "99.9 %" } } }
+            thead { tr { th { "Requests" } th { "succeeded" } th { "mean" } th { "median" } th { "99 %" } th { "99.9 %" } } }
             tbody {
                 @for (name, latency) in rows {
                     tr {

@@ -162,3 +162,21 @@ fn an_empty_number_starts_no_cluster() {
         assert!(form.contains(r#"value="""#) && !form.contains("Start the cluster"), "{form}");
     }
 }
+
+#[test]
+fn the_table_counts_the_requests_by_hand_that_succeed() {
+    let town = Town::start("nodes=3&n=3&r=2&w=2&quorum=strict");
+    let ask = |operation: &str| {
+        town.act(&format!("ask&node=0&operation={operation}&key=cart&value=apples"));
+        town.wait_for_answers();
+    };
+    town.wait("data-agree=\"true\"");
+    ["put", "get", "get"].into_iter().for_each(ask);
+    town.act("fail&node=1");
+    town.act("fail&node=2");
+    ask("put");
+    let shown = town.wait("4 requests finished");
+    for row in ["<th>Gets</th><td>2</td>", "<th>Puts</th><td>1</td>"] {
+        assert!(shown.contains(row), "{shown}");
+    }
+}
