@@ -275,10 +275,6 @@ impl Live {
         hosts.map(state).collect()
     }
 
-    pub fn is_up(&self, node: u32) -> bool {
-        self.world.hosts[node as usize].is_up()
-    }
-
     /// Returns up to `most` of the messages that are in flight.
     pub fn flights(&self, most: usize) -> Vec<Flight> {
         let now = self.world.now.ms();

@@ -1,21 +1,23 @@
 //! Generates load on real nodes. Each client is a thread with one request at a time, like a
 //! simulated client.
 
-use super::{Shared, locked};
+use super::{Shared, locked, results};
 use crate::torture::siblings;
 use anyhow::{Result, ensure};
 use dynamo_properties::history::{History, Write};
+use dynamo_protocol::message::Answer;
 use dynamo_protocol::versions::Context;
 use dynamo_simulator::live::Finished;
 use dynamo_simulator::pbs::Histogram;
 use dynamo_simulator::{Keys, Simulation, Staleness};
-use dynamo_udp::client::{Client, Key, Read, Value};
+use dynamo_udp::client::{Client, Key, Value};
+use dynamo_web::cluster::name_of_result;
 use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// The maximum number of clients. Each is a thread.
 const MAX_CLIENTS: u32 = 200;
@@ -59,6 +61,12 @@ impl LoadState {
     }
 }
 
+/// How long a client waits for an answer. It must wait longer than a coordinator does, or it would
+/// give up before it hears of a missed quorum.
+pub(super) fn client_timeout(setup: &Simulation) -> Duration {
+    Duration::from_millis(setup.load.timeout_ms)
+}
+
 /// Starts the client threads of `setup.load`. They send `count` requests in total.
 pub(super) fn start(shared: &Arc<Shared>, setup: &Simulation, count: u64) -> Result<()> {
     let clients = setup.load.clients;
@@ -76,7 +84,7 @@ pub(super) fn start(shared: &Arc<Shared>, setup: &Simulation, count: u64) -> Res
         let keys = Keys::new(setup, 0, number.into())?;
         let mut nodes = addresses.clone();
         nodes.rotate_left(number as usize % addresses.len());
-        let client = Client::connect(&nodes)?.server_driven();
+        let client = Client::connect(&nodes)?.server_driven().with_timeout(client_timeout(setup));
         let shared = Arc::clone(shared);
         let worker = Worker { shared, client, keys, gets, known: BTreeMap::new() };
         let left = Arc::clone(&left);
@@ -122,13 +130,7 @@ impl Worker {
         let called = Instant::now();
         let read = self.client.get(&name(key));
         let mut loaded = locked(&self.shared.loaded);
-        let result = match &read {
-            Ok(Read::Found { .. }) => "gets-found",
-            Ok(Read::NotFound { .. }) => "gets-not-found",
-            Ok(Read::QuorumUnavailable { .. }) => "quorum-unavailable",
-            _ => "timed-out",
-        };
-        loaded.finish(key, true, called, result);
+        loaded.finish(key, true, called, name_of_result(&results::of_get(&read)));
         let Some((context, siblings)) = read.ok().and_then(siblings) else { return };
         let values = siblings.values().flatten();
         let returned: Vec<Write> =
@@ -154,14 +156,13 @@ impl Worker {
             write
         };
         let called = Instant::now();
-        let stored = self.client.put(&name(key), value, context);
+        let result = results::of_put(self.client.put(&name(key), value, context));
         let mut loaded = locked(&self.shared.loaded);
-        if stored.is_err() {
-            return loaded.finish(key, false, called, "not-stored");
+        loaded.finish(key, false, called, name_of_result(&result));
+        if matches!(result, Ok(Answer::Stored { .. })) {
+            loaded.history.acknowledge(write);
+            loaded.acknowledged.insert(key, Instant::now());
         }
-        loaded.finish(key, false, called, "puts-stored");
-        loaded.history.acknowledge(write);
-        loaded.acknowledged.insert(key, Instant::now());
     }
 }
 

@@ -6,6 +6,7 @@
 //! through `Shared`.
 
 mod load;
+mod results;
 
 use crate::processes::{Adjust, Processes, examine};
 use anyhow::{Context as _, Result, ensure};
@@ -16,11 +17,13 @@ use dynamo_protocol::message::{Answer, Operation};
 use dynamo_server::gossip::Pace;
 use dynamo_simulator::live::LatestRing;
 use dynamo_transport::status::{Digests, Status, disagreements};
-use dynamo_udp::client::{Client, Doubt, Key, PutError, Read};
+use dynamo_udp::client::{Client, Key};
 use dynamo_udp::config::{MAX_TIMEOUT_MS, NodeConfig};
 use dynamo_udp::faults::FaultConfig;
 use dynamo_udp::local::{self, MAX_LOCAL_NODES};
-use dynamo_web::cluster::{Change, Finished, NodeState, Plan, Reply, Running, Snapshot};
+use dynamo_web::cluster::{
+    Change, Finished, NodeState, Plan, Reply, Running, Snapshot, Unanswered,
+};
 use load::LoadState;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -114,7 +117,7 @@ pub fn start(plan: &Plan, stop: &AtomicBool) -> Result<Box<dyn Running>> {
     let obey = move || {
         for change in asked {
             if let Err(error) = keeper.obey(&mut processes, change) {
-                let answer = Err(format!("{error:#}"));
+                let answer = Err(Unanswered::NotChanged(format!("{error:#}")));
                 locked(&keeper.answers).push(Reply { ticket: None, answer, ended_ms: 0.0 });
             }
         }
@@ -252,32 +255,23 @@ impl Shared {
     }
 }
 
-fn ask(address: SocketAddr, key: &Key, operation: Operation) -> Result<Answer> {
-    let mut client = Client::connect(&[address])?.server_driven();
-    let written = match operation {
-        Operation::Get => {
-            return Ok(match client.get(key)? {
-                Read::Found { siblings, context, replicas } => {
-                    Answer::Found { siblings, context, replicas }
-                }
-                Read::NotFound { deletes, context, replicas } => {
-                    Answer::NotFound { deletes, context, replicas }
-                }
-                Read::QuorumUnavailable { got, need } => Answer::QuorumUnavailable { got, need },
-                Read::TimedOut => anyhow::bail!("no answer in time"),
-            });
+/// Sends one request to the node at `address`, and waits for its result.
+fn ask(
+    address: SocketAddr,
+    timeout: Duration,
+    key: &Key,
+    operation: Operation,
+) -> Result<Answer, Unanswered> {
+    let client =
+        Client::connect(&[address]).map_err(|error| Unanswered::NotSent(error.to_string()))?;
+    let mut client = client.server_driven().with_timeout(timeout);
+    match operation {
+        Operation::Get => results::of_get(&client.get(key)),
+        Operation::Put { context, value: Some(value) } => {
+            results::of_put(client.put(key, value, context))
         }
-        Operation::Put { context, value: Some(value) } => client.put(key, value, context),
-        Operation::Put { context, value: None } => client.delete(key, context),
-    };
-    Ok(match written {
-        Ok(replicas) => Answer::Stored { replicas },
-        Err(PutError::Refused(refusal)) => Answer::Refused(refusal),
-        Err(PutError::MaybeApplied(Doubt::QuorumUnavailable { got, need })) => {
-            Answer::QuorumUnavailable { got, need }
-        }
-        Err(error) => return Err(error.into()),
-    })
+        Operation::Put { context, value: None } => results::of_put(client.delete(key, context)),
+    }
 }
 
 impl Running for RealCluster {
@@ -328,16 +322,17 @@ impl Running for RealCluster {
         changes.send(change).map_err(|_| "the cluster has stopped".into())
     }
 
-    fn ask(&mut self, node: usize, key: Key, operation: Operation) -> Result<u64, String> {
+    fn ask(&mut self, node: usize, key: Key, operation: Operation) -> u64 {
         self.asked += 1;
         let (ticket, shared, began) = (self.asked, Arc::clone(&self.shared), self.began);
         let address = locked(&shared.nodes)[node].address;
+        let timeout = load::client_timeout(&self.setup);
         thread::spawn(move || {
-            let answer = ask(address, &key, operation).map_err(|error| error.to_string());
+            let answer = ask(address, timeout, &key, operation);
             let ended_ms = began.elapsed().as_secs_f64() * 1000.0;
             locked(&shared.answers).push(Reply { ticket: Some(ticket), answer, ended_ms });
         });
-        Ok(ticket)
+        ticket
     }
 
     fn answers(&mut self) -> Vec<Reply> {
@@ -346,7 +341,8 @@ impl Running for RealCluster {
 
     fn load(&mut self, load: &dynamo_simulator::Load, count: u64) -> Result<(), String> {
         let mut setup = self.setup.clone();
-        setup.load = dynamo_simulator::Load { keys: self.setup.load.keys, ..load.clone() };
+        let dynamo_simulator::Load { keys, timeout_ms, .. } = self.setup.load;
+        setup.load = dynamo_simulator::Load { keys, timeout_ms, ..load.clone() };
         load::start(&self.shared, &setup, count).map_err(|error| format!("{error:#}"))
     }
 

@@ -113,7 +113,11 @@ fn send(
     key: &str,
     operation: Operation,
 ) -> Result<u64, String> {
-    let at_ms = to_microseconds(watched.cluster.look().now_ms);
+    let sight = watched.cluster.look();
+    if !sight.nodes[node].is_up {
+        return Err(format!("n{node} is down, and cannot be asked"));
+    }
+    let at_ms = to_microseconds(sight.now_ms);
     let mut row = Row { at_ms, key: key.into(), node: Some(node), ..Row::default() };
     row.operation = match &operation {
         Operation::Get => "get",
@@ -128,7 +132,7 @@ fn send(
     }
     let value = row.value.as_ref().map_or(String::new(), |value| format!(" = {value}"));
     let description = visible(&format!("{} {key}{value} at n{node}", row.operation));
-    let ticket = watched.cluster.ask(node, Key::from(key), operation)?;
+    let ticket = watched.cluster.ask(node, Key::from(key), operation);
     watched.answers.waiting.insert(ticket, (row, description));
     Ok(ticket)
 }

@@ -1,13 +1,12 @@
 //! Tracks the requests that the user sends to a cluster from the web page, and formats their
 //! answers.
 
-use super::Reply;
 use super::saved::{Row, to_microseconds};
+use super::{Reply, Unanswered, name_of_result};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{Answer, Replicas};
 use dynamo_protocol::versions::{Context, Written};
 use dynamo_protocol::words::visible;
-use dynamo_simulator::live::name_of_answer;
 use dynamo_simulator::pbs::Histogram;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -54,7 +53,7 @@ impl Answers {
     /// Ends the requests that wait for `node`, which is down.
     pub(super) fn give_up(&mut self, node: usize, now_ms: f64) {
         let lost = self.waiting.iter().filter(|(_, (row, _))| row.node == Some(node));
-        let why = format!("n{node} went down; if this was a write, it may still appear later");
+        let why = Unanswered::GivenUp(format!("n{node} went down"));
         let reply =
             |ticket| Reply { ticket: Some(ticket), answer: Err(why.clone()), ended_ms: now_ms };
         let replies = lost.map(|(ticket, _)| reply(*ticket)).collect();
@@ -73,7 +72,7 @@ impl Answers {
             let has_read = answer.as_ref().is_ok_and(|answer| self.remember(&key, answer));
             let is_before_delete = ticket.is_some_and(|ticket| self.before_delete.remove(&ticket));
             let deleting_node = if is_before_delete { row.node } else { None };
-            row.result = answer.as_ref().map_or("given-up", name_of_answer);
+            row.result = name_of_result(&answer);
             row.took_ms = to_microseconds(ended_ms - row.at_ms);
             match answer {
                 Ok(Answer::Found { .. } | Answer::NotFound { .. }) => {
@@ -82,7 +81,7 @@ impl Answers {
                 Ok(Answer::Stored { .. }) => self.latency[1].record(row.took_ms),
                 _ => {}
             }
-            let (answer, values) = in_words(answer);
+            let (answer, values) = in_words(answer, row.operation);
             if ticket.is_some() {
                 row.value = row.value.or((!values.is_empty()).then(|| values.join(", ")));
                 self.finished.push(row);
@@ -137,16 +136,30 @@ impl Answers {
     }
 }
 
-fn in_words(answer: Result<Answer, String>) -> (String, Vec<String>) {
+/// Describes the `answer` to a request, and returns the values that a get has found. The text of a
+/// failed put or delete says whether it may still be applied.
+fn in_words(answer: Result<Answer, Unanswered>, operation: &str) -> (String, Vec<String>) {
+    let in_doubt = |cause: String| {
+        if operation == "get" {
+            cause
+        } else {
+            format!("{cause}; the {operation} may still take effect")
+        }
+    };
     let text = match answer {
         Ok(Answer::Stored { replicas }) => stored(&replicas),
         Ok(Answer::Found { siblings, .. }) => return found(&siblings),
         Ok(Answer::NotFound { .. }) => "there is no value".into(),
-        Ok(Answer::QuorumUnavailable { got, need }) => format!(
-            "only {got} of {need} nodes answered; if this was a write, it may still appear later"
-        ),
-        Ok(answer) => answer.to_string(),
-        Err(why) => why,
+        Ok(Answer::QuorumUnavailable { got, need }) => {
+            in_doubt(format!("only {got} of {need} nodes answered"))
+        }
+        Ok(answer @ (Answer::TimedOut | Answer::OtherSession { .. })) => {
+            in_doubt(answer.to_string())
+        }
+        Ok(answer @ Answer::Refused(_)) => answer.to_string(),
+        Err(Unanswered::GivenUp(why)) => in_doubt(why),
+        Err(Unanswered::NotSent(why)) => format!("not sent: {why}"),
+        Err(Unanswered::NotChanged(why)) => why,
     };
     (text, Vec::new())
 }

@@ -25,6 +25,7 @@ use answers::Answers;
 use dynamo_protocol::ids::Key;
 use dynamo_protocol::message::{Answer, Operation};
 use dynamo_protocol::ring::Ring;
+use dynamo_simulator::live::name_of_answer;
 pub use dynamo_simulator::live::{Finished, Flight, NodeState};
 use dynamo_simulator::pbs::Histogram;
 use maud::{Markup, html};
@@ -43,7 +44,8 @@ pub trait Running: Send {
     fn look(&mut self) -> Snapshot;
     fn change(&mut self, change: Change) -> Result<(), String>;
     /// Sends one request, and returns a number that identifies its reply in [`Running::answers`].
-    fn ask(&mut self, node: usize, key: Key, operation: Operation) -> Result<u64, String>;
+    /// The node must be up.
+    fn ask(&mut self, node: usize, key: Key, operation: Operation) -> u64;
     /// The replies since the last call.
     fn answers(&mut self) -> Vec<Reply>;
     /// Starts clients that send `count` requests in total.
@@ -56,9 +58,29 @@ pub trait Running: Send {
 /// error is about a change to the cluster and not about a request.
 pub struct Reply {
     pub ticket: Option<u64>,
-    pub answer: Result<Answer, String>,
+    pub answer: Result<Answer, Unanswered>,
     /// When the request has ended, on the clock of [`Snapshot::now_ms`].
     pub ended_ms: f64,
+}
+
+/// Why a [`Reply`] has no answer. Each variant has the cause, for the user.
+#[derive(Clone, Debug)]
+pub enum Unanswered {
+    /// The request has certainly reached no node, so a put is not applied.
+    NotSent(String),
+    /// The client has stopped waiting. A put may be applied, now or later.
+    GivenUp(String),
+    /// A change to the cluster has failed.
+    NotChanged(String),
+}
+
+/// Returns the name under which the saved requests list this result, such as `puts-stored`.
+pub fn name_of_result(result: &Result<Answer, Unanswered>) -> &'static str {
+    match result {
+        Ok(answer) => name_of_answer(answer),
+        Err(Unanswered::NotSent(_)) => "not-sent",
+        Err(Unanswered::GivenUp(_) | Unanswered::NotChanged(_)) => "given-up",
+    }
 }
 
 /// An action that the user can apply to a cluster or to one of its nodes.

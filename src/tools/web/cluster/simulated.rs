@@ -60,12 +60,8 @@ impl Running for Simulated {
         Ok(())
     }
 
-    fn ask(&mut self, node: usize, key: Key, operation: Operation) -> Result<u64, String> {
-        if self.live.is_up(node as u32) {
-            Ok(self.live.ask(node as u32, key, operation).client.0)
-        } else {
-            Err(format!("n{node} is down, and cannot be asked"))
-        }
+    fn ask(&mut self, node: usize, key: Key, operation: Operation) -> u64 {
+        self.live.ask(node as u32, key, operation).client.0
     }
 
     fn answers(&mut self) -> Vec<Reply> {

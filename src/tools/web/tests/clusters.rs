@@ -180,3 +180,22 @@ fn the_table_counts_the_requests_by_hand_that_succeed() {
         assert!(shown.contains(row), "{shown}");
     }
 }
+
+#[test]
+fn only_a_write_that_was_sent_may_still_take_effect() {
+    let town = Town::start("nodes=3&n=3&r=2&w=2");
+    town.act("pause&node=0");
+    town.act("ask&node=0&operation=put&key=cart&value=apples");
+    town.act("ask&node=0&operation=get&key=cart");
+    let shown = town.act("fail&node=0");
+    for reply in [
+        "apples at n0</code> → n0 went down; the put may still take effect</p>",
+        "get cart at n0</code> → n0 went down</p>",
+    ] {
+        assert!(shown.contains(reply), "{shown}");
+    }
+    assert!(
+        town.act("ask&node=0&operation=put&key=cart&value=pears").contains("Not sent: n0 is down")
+    );
+    assert_eq!(town.operations(), ["put", "get"]);
+}
