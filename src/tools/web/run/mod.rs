@@ -13,6 +13,7 @@
 //! in the field `reaches`. The command `open` turns a file into such a link.
 
 mod player;
+mod switches;
 mod world;
 
 pub(crate) use world::fault_names;

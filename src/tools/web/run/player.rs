@@ -90,6 +90,11 @@ fn caption(world: &World, run: &Trace) -> Markup {
                 @if let Some(delays) = world.scenario.search.delays { ". Searches cover the runs " (with_delays(delays)) }
             }
             @if let Some(remark) = remark_on_nodes(&world.scenario) { p.settings { (remark) } }
+            @if world.scenario.faults.has_effects_of_format_2 {
+                p.settings {
+                    "This run comes from a trace of format 2, in which faults had other effects. A check today may not find it."
+                }
+            }
             @if let Some(Caption { answer, cause, steps }) = Caption::of(run, world.outcome) {
                 p { b.answer { (answer) } " " span.cause { (cause) } }
                 p.buttons {

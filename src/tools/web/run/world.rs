@@ -6,9 +6,13 @@
 //! may split that scenario into cases, such as one for each choice of the nodes that are down. If
 //! the run belongs to such a case, the field `case` has the scenario text of that case.
 //!
+//! Some switches of the model have no key in a scenario's text. The link has a field for each of them
+//! that is on (`switches.rs`).
+//!
 //! In a different version of the protocol, the same numbers may select different actions. To detect
 //! that, a link has a checksum (the field `seal`) of all node states at the end of the run.
 
+use super::switches;
 use crate::promises::FORM_FIELDS;
 use crate::scenarios::reaching;
 use crate::{Query, Refusal, Work, scenarios};
@@ -66,7 +70,7 @@ impl World {
     /// that is generated from the scenario.
     pub(super) fn of_text(scenario: Scenario, property: Option<Property>) -> World {
         let link = Query::new("run").with("text", scenario.to_bare_toml());
-        World::new(link, scenario, property, Origin::Text)
+        World::new(switches::written(link, &scenario), scenario, property, Origin::Text)
     }
 
     /// Reads the scenario of a run from `query`. If the query has the fields `steps` and `case`,
@@ -76,12 +80,14 @@ impl World {
         if let Some(case) = query.get("case").filter(|_| query.has("steps")) {
             world = world.in_case(Scenario::parse(case, "the scenario in this link")?);
         }
+        switches::read(query, &mut world.scenario);
+        world.link = switches::written(world.link, &world.scenario);
         Ok(world.about(query.parsed("outcome")?))
     }
 
     fn in_case(self, mut case: Scenario) -> World {
         inherit_members(&mut case, &self.scenario);
-        let link = self.link.with("case", case.to_bare_toml());
+        let link = switches::written(self.link.with("case", case.to_bare_toml()), &case);
         World { scenario: Scenario { note: self.scenario.note, ..case }, link, ..self }
     }
 
@@ -251,15 +257,25 @@ impl World {
         let Found::Trace(run) = &found else { return Ok((self, found, Vec::new())) };
         let worlds = promise.scenarios(&cluster, Faults::at_most(faults));
         let index = worlds.iter().position(|world| world == run.model.scenario()).unwrap_or(0);
-        Ok((World::read(&self.link.with("world", index))?, found, Vec::new()))
+        let mut world = World::read(&self.link.with("world", index))?;
+        // The run may come from a scenario that `worlds` lacks, such as that of another guarantee.
+        if !world.has_scenario_of(run) {
+            world = world.in_case(run.model.scenario().clone());
+        }
+        Ok((world, found, Vec::new()))
+    }
+
+    /// Whether `run` has the clients and the faults of this scenario.
+    fn has_scenario_of(&self, run: &Trace) -> bool {
+        let its = run.model.scenario();
+        its.clients == self.scenario.clients && its.faults == self.scenario.faults
     }
 
     /// Adapts this `World` to a `run` that a search has found. The search may have changed the
     /// scenario, to move the key, skew the clocks or check disks. The link must then contain the
     /// text of the changed scenario, or the run could not be replayed.
     fn of_run(self, run: &Trace) -> World {
-        let its = run.model.scenario();
-        let is_same = its.clients == self.scenario.clients && its.faults == self.scenario.faults;
+        let is_same = self.has_scenario_of(run);
         if is_same && run.property == self.property {
             return self;
         }
@@ -269,7 +285,7 @@ impl World {
         };
         let world = World::new(link.without(&["property"]), scenario, run.property, from)
             .reaching(self.reaches);
-        if is_same { world } else { world.in_case(its.clone()) }
+        if is_same { world } else { world.in_case(run.model.scenario().clone()) }
     }
 
     /// The heading of a run that breaks the guarantee.

@@ -233,3 +233,63 @@ fn the_last_round_has_the_verdicts_of_one_whole_check() {
         assert_eq!(answer, ask(&format!("verdicts?scenario={name}")));
     }
 }
+
+/// Asserts that `link` plays a run of `steps` steps, and that the player's own links work too.
+#[track_caller]
+fn expect_whole_run(link: &str, steps: usize) {
+    let shown = ask(link);
+    assert!(shown.contains(&format!("step 0 of {steps}<")), "{shown}");
+    assert_eq!(ask(&whole(&shown)), shown);
+    let here = Query::parse(&asked(&shown, "data-link")[0]);
+    let choices = ask(&here.with("steps", &asked(&shown, "data-path")[0]).to_string());
+    for further in links(&choices) {
+        assert!(ask(&further).contains(&format!(" of {}<", steps + 1)), "{further}");
+    }
+    let ahead = ask(&asked(&choices, "data-fill")[0]);
+    assert!(ahead.contains("These are the runs that go on from here"), "{ahead}");
+}
+
+#[test]
+fn a_trace_of_format_2_plays_whole_after_a_notice() {
+    for (name, has_old_effects) in [("", false), ("-cut-off", true), ("-session", true)] {
+        let path = format!("{}/tests/traces/golden/format-2{name}.json", env!("DYNAMO_MODELS"));
+        let text = std::fs::read_to_string(path).unwrap();
+        let opened = open(&text);
+        assert!(opened.contains("its own digests were not compared"), "{opened}");
+        let link = run_in(&opened);
+        expect_whole_run(&link, TraceFile::from_json(&text).unwrap().steps.len());
+        assert_eq!(ask(&link).contains("comes from a trace of format 2"), has_old_effects);
+    }
+}
+
+const LATE_PUT: &str = r#"format = 1
+cluster = { nodes = 1, n = 1, r = 1, w = 1, quorum = "strict", anti-entropy = "off" }
+client = [{ steps = ["put k@0", "get k@0", "get k@0"] }]
+faults = { crashes = 1 }
+outcomes = { "c0.2 = none, c0.3 = v1" = "?" }
+"#;
+
+#[test]
+fn a_run_with_a_late_put_plays_from_its_link_and_from_its_file() {
+    let link = run_in(&ask(&Query::new("verdicts").with("text", LATE_PUT).to_string()));
+    expect_whole_run(&link, 6);
+    let file = saved(&Query::parse(&link).ask("export"), "json");
+    assert!(file.contains("a late put reaches n0"), "{file}");
+    expect_whole_run(&asked(&open(&file), "data-go")[0], 6);
+}
+
+#[test]
+fn a_search_for_a_run_that_meets_its_limit_names_the_command() {
+    let shown = ask(&format!("{GOES_BACK}&read-repair=blocking&faults=disk-loss"));
+    assert!(shown.contains("a limit came"), "{shown}");
+    assert!(shown.contains("blocking --faults 1 --show monotonic-reads<"), "{shown}");
+}
+
+/// The search for this run begins in the scenario of `read-your-writes`.
+#[test]
+fn the_link_of_a_run_with_two_lost_disks_shows_the_same_run() {
+    let shown = ask("run?n=2&r=1&w=2&quorum=strict&faults=disk-loss.disk-loss&promise=regular");
+    assert!(shown.contains("Back to what this cluster guarantees"), "{shown}");
+    let again = ask(&whole(&shown));
+    assert!(again.contains("This breaks the guarantee"), "{again}");
+}

@@ -1,0 +1,31 @@
+//! Carries, in a link, the switches of the model that a scenario's text cannot hold. Each switch
+//! changes the actions that are possible, or their effects. Without it, the link's steps would
+//! select another run.
+
+use crate::Query;
+use dynamo_models::scenario::Scenario;
+
+/// The run comes from a trace of format 2, and needs the effects that faults had in that format.
+const FORMAT_2: &str = "format-2";
+/// The run comes from the checker's search with late puts.
+const LATE_PUTS: &str = "late-puts";
+
+/// Returns `link` with one field for each switch that is on in `scenario`.
+pub(super) fn written(link: Query, scenario: &Scenario) -> Query {
+    let faults = &scenario.faults;
+    let mut link = link.without(&[FORMAT_2, LATE_PUTS]);
+    for (field, is_on) in
+        [(FORMAT_2, faults.has_effects_of_format_2), (LATE_PUTS, faults.doubtful_puts_are_late)]
+    {
+        if is_on {
+            link = link.with(field, "on");
+        }
+    }
+    link
+}
+
+/// Turns on, in `scenario`, each switch that `link` names.
+pub(super) fn read(link: &Query, scenario: &mut Scenario) {
+    scenario.faults.has_effects_of_format_2 |= link.has(FORMAT_2);
+    scenario.faults.doubtful_puts_are_late |= link.has(LATE_PUTS);
+}
