@@ -59,8 +59,8 @@ pub(crate) fn page(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusal
             @if class == "open" && matches!(world.from, Origin::Suite | Origin::Text) { (delay_links(&world.link)) }
             @if let ("open", Origin::Promise { promise, faults, .. }) = (class, &world.from) {
                 @let count = faults.iter().map(|(_, times)| times).sum::<u8>().max(1);
-                p { "A terminal has no such limit: " code {
-                    "dynamo promises " (words::flags(&world.link.cluster()?)) " --faults " (count) " --show " (promise)
+                p { "A terminal can search longer: " code {
+                    "dynamo promises " (words::flags(&world.link.cluster()?)) " --faults " (count) " --show " (promise) " --timeout 1h"
                 } }
             }
             @if let Some(property) = world.property.filter(|_| verdicts.is_empty()) { p { (property.meaning()) } }

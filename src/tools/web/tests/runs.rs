@@ -282,7 +282,7 @@ fn a_run_with_a_late_put_plays_from_its_link_and_from_its_file() {
 fn a_search_for_a_run_that_meets_its_limit_names_the_command() {
     let shown = ask(&format!("{GOES_BACK}&read-repair=blocking&faults=disk-loss"));
     assert!(shown.contains("a limit came"), "{shown}");
-    assert!(shown.contains("blocking --faults 1 --show monotonic-reads<"), "{shown}");
+    assert!(shown.contains("blocking --faults 1 --show monotonic-reads --timeout 1h<"), "{shown}");
 }
 
 /// The search for this run begins in the scenario of `read-your-writes`.
