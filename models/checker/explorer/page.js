@@ -87,6 +87,7 @@
         showAhead(all[selected].path);
         one('#what-if').onclick = () => ahead(all[selected].path, app);
         diagram.innerHTML = last.drawing?.svg ?? '';
+        diagram.style.setProperty('--width', `${diagram.querySelector('svg')?.getAttribute('width') ?? 0}px`);
         caption(last.drawing ?? {});
         if (!server) one('#note').textContent = STOPPED;
         if (!last.drawing) {
@@ -107,7 +108,17 @@
         const parts = state.split(/\n(?! )/).filter((part) => part && !/^messages in flight|: FALSE$/.test(part));
         const isOfNodes = (part) => /^(nodes\n|cut off |not heard )/.test(part);
         one('#nodes').textContent = parts.filter(isOfNodes).join('\n').replace(/^nodes\n|^ +/gm, '');
-        one('#rest').textContent = parts.filter((part) => !isOfNodes(part)).join('\n');
+        one('#rest').textContent = joinStages(parts.filter((part) => !isOfNodes(part))).join('\n');
+    }
+
+    // Joins the lines of the nodes that are in the same stage of a layout change, as in "n0 n1: moving".
+    function joinStages(parts) {
+        const stageOf = (part) => part.match(/^n\d+(: .*)$/)?.[1];
+        return [...new Set(parts.map((part) => {
+            const stage = stageOf(part);
+            if (!stage) return part;
+            return parts.filter((other) => stageOf(other) === stage).map((other) => other.split(':')[0]).join(' ') + stage;
+        }))];
     }
 
     // Writes the verdict and its cause above the diagram, and marks the steps of the cause.
@@ -145,7 +156,10 @@
         lines.push(make('p', { textContent: caveats.join(' ') }));
         answersAhead.set(path, lines);
         if (app.selectedStep().path === path) showAhead(path);
-        if (!verdicts.length) answersAhead.delete(path);
+        if (verdicts.length) return;
+        // The search has failed, so the user may ask again.
+        answersAhead.delete(path);
+        if (app.selectedStep().path === path) one('#what-if').disabled = false;
     }
 
     // Gives the list the numbers and the folds of the diagram. The fold with the step `number` is open.
@@ -160,13 +174,16 @@
         one('.is-selected-state')?.scrollIntoView({ block: 'nearest' });
     }
 
+    // A diagram that is wider than its box shrinks to fit. Returns the pixels for one unit of its coordinates.
+    const scaleOf = (svg) => svg.getScreenCTM().d;
+
     // Dims the steps after `number`, and scrolls to it.
     function reveal(tops, number) {
         const svg = diagram.querySelector('svg');
         if (number < tops.length - 1) {
             const end = tops.find((top) => top > (tops[number - 1] ?? 0));
             svg.insertAdjacentHTML('beforeend', `<rect class="later" y="${end}" width="100%" height="100%" fill="#fff" opacity=".6"/>`);
-            diagram.scrollTo(0, end - svg.viewBox.baseVal.y - 0.7 * diagram.clientHeight);
+            diagram.scrollTo(0, (end - svg.viewBox.baseVal.y) * scaleOf(svg) - 0.7 * diagram.clientHeight);
         } else {
             diagram.scrollTo(0, diagram.scrollHeight);
         }
@@ -177,12 +194,13 @@
     diagram.onscroll = () => {
         const svg = diagram.querySelector('svg');
         if (!svg) return;
+        const scrolled = diagram.scrollTop / scaleOf(svg);
         for (const label of svg.querySelectorAll('.word')) {
-            const y = label.getAttribute('y') - svg.viewBox.baseVal.y - diagram.scrollTop;
+            const y = label.getAttribute('y') - svg.viewBox.baseVal.y - scrolled;
             label.style.display = y > 0 && y < 36 ? 'none' : '';
         }
         for (const head of svg.querySelectorAll('.client:not(.fold), .box, .name[text-anchor=middle]')) {
-            head.style.transform = `translateY(${diagram.scrollTop}px)`;
+            head.style.transform = `translateY(${scrolled}px)`;
             svg.append(head);
         }
     };
@@ -229,18 +247,23 @@
         body { height: 100vh; display: flex; flex-direction: column }
         .main-flex { flex: 1; min-height: 0; flex-wrap: nowrap }
         .main-flex > * { display: flex; flex-direction: column; overflow: auto }
-        .main-flex-left { flex: 0 1 410px }
+        /* A diagram is up to 900px wide, so the lists give way in a narrow window. */
+        .main-flex-left { flex: 0 0 clamp(300px, 100vw - 950px, 410px); min-width: 0 }
         .main-flex-left > :is(ul, ol) { overflow: auto; flex: 0 1 auto; min-height: 2.6em; max-height: 30vh; margin: 0 }
         .main-flex-left > .path-list { flex: 1 1 0; min-height: 5em; max-height: none }
         .main-flex-left > ul:last-child { flex: none; max-height: 40vh; padding-bottom: 5px }
         .main-flex-left > ul:last-child:not(:has(li))::before { content: 'The run has ended: no action is possible.' }
+        .main-flex-left > ul { padding-left: 22px }
+        .main-flex-left .heading-with-controls h2 { margin-right: 5px }
+        .main-flex-left label { white-space: nowrap }
+        @media (width < 1360px) { .main-flex-left { font-size: 13px } }
         .main-flex-right { min-width: 0; margin: 0 10px }
         h1 { font-size: 20px }
         h2 { font-size: 16px }
         #state { display: grid; grid-template-columns: 3fr 2fr; gap: 0 5px }
         #nodes { grid-row: span 2 }
         #state > * { white-space: pre-wrap }
-        #flying, #rest { max-height: 17vh; overflow: auto }
+        #flying { max-height: 17vh; overflow: auto }
         #flying:empty, #rest:empty { display: none }
         #findings { font-size: 12px }
         #caption { margin: 5px 0 }
@@ -248,16 +271,19 @@
         #marks button { margin-right: 5px; max-width: 26em; overflow: hidden; white-space: nowrap; text-overflow: ellipsis }
         #marks button, #what-if { background: #ffe9a8; border: 0; border-radius: 5px; padding: 2px 8px; cursor: pointer }
         #what-if { float: right; margin-top: 3px; background: #e7ecef }
-        #ahead { flex: none; max-height: 22vh; overflow: auto }
+        #ahead { flex: none; margin-bottom: 3px; font-size: 13px }
         .path-list li:nth-child(-n+2) { list-style: none }
         .path-list a::after { content: attr(data-fold); font-style: italic }
         #status { padding: 0 }
         #status li { display: inline; margin-right: .6em }
+        #status li::after { content: ' ' }
+        #verdicts { max-height: none }
         #verdicts a, #ahead a { text-decoration: underline }
         #note { margin: 5px 0 0; font-weight: bold }
-        #caveats { min-height: 2.4em; overflow: auto; margin: 3px 0; font-size: 12px }
+        #caveats { margin: 3px 0; font-size: 12px }
         p:empty, #ahead:empty { display: none }
-        .hscroll { flex: 1 1 0; min-height: 12em; overflow: auto; background: #fff; color: #222 }
-        .hscroll svg { display: block }
+        .hscroll { flex: 1 1 0; width: auto; min-height: 12em; overflow: auto; background: #fff; color: #222 }
+        /* Below 70 % the text is unreadable, so the box then scrolls sideways. */
+        .hscroll svg { display: block; max-width: 100%; min-width: calc(.7 * var(--width)); height: auto }
     </style>`);
 }
