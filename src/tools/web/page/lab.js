@@ -131,13 +131,15 @@ async function show(form) {
   ready();
 }
 
+// Marks the entry of the navigation bar that the subject `about` belongs to, and no other.
+function markTab(about) {
+  for (const link of all("nav a", document)) link.toggleAttribute("aria-current", link.dataset.shows.split(" ").includes(about));
+}
+
 // What is to be done when a new answer stands on the page.
 function ready() {
   main.removeAttribute("aria-busy");
-  const about = (location.hash.slice(1) || "check").split("?")[0];
-  for (const link of all("nav a", document)) {
-    link.toggleAttribute("aria-current", link.getAttribute("href").startsWith(`#${about}`));
-  }
+  markTab((location.hash.slice(1) || "check").split("?")[0]);
   problems();
   numberLines();
   // A table of a report scrolls where it is wider than the page: the keyboard must reach it.
@@ -227,6 +229,7 @@ async function act(element, form) {
     nextTurn();
     history.pushState(null, "", `#${(shown = "")}`);
     main.replaceChildren(page);
+    markTab(null);
   }
   const place = one("[data-go]", answer)?.dataset.go;
   if (place) location.hash = place;

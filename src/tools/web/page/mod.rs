@@ -22,15 +22,16 @@ pub enum Engine<'a> {
     Module(&'a [u8]),
 }
 
-/// The entries of the navigation bar, as (query, label).
-const PARTS: &[(&str, &str)] = &[
-    ("check", "Ask"),
-    ("promises", "Promises"),
-    ("lessons", "Lessons"),
-    ("cluster", "Cluster"),
-    ("museum", "Museum"),
-    ("results", "Results"),
-    ("scenarios", "All scenarios"),
+/// The entries of the navigation bar, as (queries, label). An entry links to its first query, and is
+/// marked while the page shows any of them.
+const PARTS: &[(&[&str], &str)] = &[
+    (&["check", "why"], "Ask"),
+    (&["promises"], "Promises"),
+    (&["lessons", "lesson"], "Lessons"),
+    (&["cluster", "watch"], "Cluster"),
+    (&["museum"], "Museum"),
+    (&["results", "report"], "Results"),
+    (&["scenarios"], "All scenarios"),
 ];
 
 /// Returns the whole page as one self-contained HTML document. The document already contains the
@@ -55,7 +56,7 @@ pub fn page(engine: Engine<'_>) -> String {
                 header.top {
                     a.brand href="#check" { "Dynamo" }
                     nav aria-label="Parts of this page" {
-                        @for (question, name) in PARTS { a href={ "#" (question) } { (name) } }
+                        @for (queries, name) in PARTS { a href={ "#" (queries[0]) } data-shows=(queries.join(" ")) { (name) } }
                     }
                     form data-do="!open?" data-at-once {
                         label.go title="A trace or a scenario. Or drop it anywhere on this page" {
