@@ -180,6 +180,14 @@ impl Page {
         ));
     }
 
+    /// Returns the text of the file that the link with this selector saves.
+    #[track_caller]
+    pub(crate) fn saved(&mut self, selector: &str) -> String {
+        self.text(&format!(
+            "engine.ask(one({selector:?}).dataset.save).then((answer) => one('.file', parsed(answer)).textContent)"
+        ))
+    }
+
     /// Sets the value of a form field, as a user would.
     #[track_caller]
     pub(crate) fn fill(&mut self, field: &str, value: &str) {

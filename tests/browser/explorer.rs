@@ -18,7 +18,7 @@ const SCENARIOS: [(&str, Option<&str>); 3] = [
 
 /// JavaScript that defines `inSight(selector)`. The function returns the first matching element
 /// that is visible without scrolling.
-const IN_SIGHT: &str = "window.inSight = (selector) => [...document.querySelectorAll(selector)].find((one) => { \
+pub(crate) const IN_SIGHT: &str = "window.inSight = (selector) => [...document.querySelectorAll(selector)].find((one) => { \
     const box = one.getBoundingClientRect(), frame = one.closest('.hscroll')?.getBoundingClientRect(); \
     return box.height > 0 && box.bottom > (frame?.top ?? 0) && box.bottom <= Math.min(innerHeight, frame?.bottom ?? innerHeight); })";
 

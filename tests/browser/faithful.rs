@@ -6,10 +6,10 @@ use crate::explorer::Explorer;
 use crate::served::Served;
 use dynamo_harness::commands::{command, finish};
 
-const WINDOW: Look = Look { width: 1280, height: 800, is_dark: false };
-const LOST_WRITE: &str = "two-writers --with versioning=vector-clock";
+pub(crate) const WINDOW: Look = Look { width: 1280, height: 800, is_dark: false };
+pub(crate) const LOST_WRITE: &str = "two-writers --with versioning=vector-clock";
 
-fn shows(selector: &str, text: &str) -> String {
+pub(crate) fn shows(selector: &str, text: &str) -> String {
     format!("document.querySelector({selector:?})?.innerText.includes({text:?})")
 }
 
@@ -74,6 +74,8 @@ pub(crate) fn merges() {
     send(&mut page, "get", "", "a and b");
     page.click("#replies button", "Replace both");
     page.wait(&shows(".notice", "too long"));
+    page.value("{ one('#replies input').value = ''; one('#replies button').click(); }");
+    page.wait(&shows(".notice:last-of-type", "Write a value"));
 
     page.click("[data-node='0']", "");
     page.click("#details button", "Cut it off");
@@ -82,9 +84,7 @@ pub(crate) fn merges() {
     page.wait(&shows("#replies p", "put cart = c at n1 → stored"));
     send(&mut page, "get", "", "get cart at n1 → c");
     page.wait(&shows("#load", "5 requests finished"));
-    let saved = page.text(
-        "engine.ask(one('#load a').dataset.save).then((answer) => parsed(answer).querySelector('.file').textContent)",
-    );
+    let saved = page.saved("#load a");
     // The durations are simulated, and far below the time between two polls at this speed.
     for row in saved.lines().skip(1) {
         assert!(row.split(',').nth(1).unwrap().parse::<f64>().unwrap() < 200.0, "{saved}");
@@ -98,9 +98,7 @@ pub(crate) fn ways_on_and_back() {
     page.click("#checked button, #checked a", "Why?");
     page.click("[data-choice^='r='] a, [data-choice^='versioning'] a", "Watch the run");
     page.wait("document.querySelector('.player')");
-    let saved = page.text(
-        "engine.ask(one('[data-save*=toml]').dataset.save).then((answer) => parsed(answer).querySelector('.file').textContent)",
-    );
+    let saved = page.saved("[data-save*=toml]");
     page.go_to(&format!(
         "{}#promises?n=3&r=1&w=1&quorum=strict&faults=0&delays=wan",
         served.address
@@ -113,10 +111,12 @@ pub(crate) fn ways_on_and_back() {
 
     let trace =
         finish(&mut command(&format!("check {LOST_WRITE} --property no-lost-write --json"))).1;
-    drop_file(&mut page, &format!("[{trace}, {trace}]"));
-    page.wait(&shows("main", "This file has 2 runs"));
-    page.click("main li a", "no-lost-write");
-    page.wait("document.querySelector('.player')");
+    for several in [format!("[{trace}, {trace}]"), format!("{trace}{trace}")] {
+        drop_file(&mut page, &several);
+        page.wait(&shows("main", "This file has 2 runs"));
+        page.click("main li a", "no-lost-write");
+        page.wait("document.querySelector('.player')");
+    }
     drop_parts(&mut page, "['title = \"', new Uint8Array([0xe9]), '\"']");
     page.wait(&shows(".notice", "it is not UTF-8 text"));
 }
@@ -158,7 +158,7 @@ fn start_cluster(page: &mut Page, address: &str) {
 }
 
 /// Sends a request with the page's form, and waits until the newest reply contains `reply`.
-fn send(page: &mut Page, operation: &str, value: &str, reply: &str) {
+pub(crate) fn send(page: &mut Page, operation: &str, value: &str, reply: &str) {
     page.fill("operation", operation);
     page.fill("value", value);
     page.click("form button", "Send");
@@ -188,9 +188,7 @@ pub(crate) fn typed_text() {
     send(&mut page, "get", "", &format!("→ {both}"));
 
     page.wait(&shows("#load", "5 requests finished"));
-    let csv = page.text(
-        "engine.ask(one('#load a').dataset.save).then((answer) => parsed(answer).querySelector('.file').textContent)",
-    );
+    let csv = page.saved("#load a");
     assert!(csv.contains(",put,cart,puts-stored,0,\"'=José's \"\"x\"\"\"\n"), "{csv}");
 }
 
@@ -213,7 +211,7 @@ pub(crate) fn no_cluster_ends_unasked() {
 }
 
 /// Drops a file with `text` on the page.
-fn drop_file(page: &mut Page, text: &str) {
+pub(crate) fn drop_file(page: &mut Page, text: &str) {
     drop_parts(page, &format!("[{text:?}]"));
 }
 

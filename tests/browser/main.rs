@@ -9,7 +9,10 @@ mod ask;
 mod chromium;
 mod explorer;
 mod faithful;
+mod links;
+mod live;
 mod offline;
+mod room;
 mod screens;
 mod served;
 mod tour;
@@ -63,6 +66,16 @@ fn main() {
         trial("the_live_cluster_keeps_typed_text", faithful::typed_text, has_browser),
         trial("no_cluster_ends_unasked", faithful::no_cluster_ends_unasked, has_browser),
         trial("the_page_answers_its_own_question", faithful::own_question, has_browser),
+        trial("a_long_search_ends_with_the_run_or_its_command", links::long_search, has_browser),
+        trial("a_saved_scenario_keeps_its_change_and_bound", links::saved_change, has_browser),
+        trial("traces_of_format_2_play_to_their_end", links::old_traces, has_browser),
+        trial("requests_by_hand_are_shown_and_counted", live::by_hand, has_browser),
+        trial("real_nodes_tell_failed_puts_apart", live::failed_puts, has_browser),
+        trial("the_explorer_fits_its_diagram_into_the_window", room::diagrams, has_browser),
+        trial("the_explorer_shows_the_stages_of_all_nodes", room::stages, has_browser),
+        trial("the_explorer_shows_a_late_answer_whole", room::late_answer, has_browser),
+        trial("the_explorer_shows_keys_in_other_scripts", room::other_scripts, has_browser),
+        trial("the_explorer_says_that_a_run_has_ended", room::end_of_a_run, has_browser),
         trial("other_sites_cannot_ask", served::other_sites, true),
         trial(
             "sixty_nodes_and_ten_thousand_requests_do_not_stop_the_page",

@@ -147,7 +147,7 @@ pub(crate) fn cluster(page: &mut Page, address: &str, nodes_are: &str) {
 
 /// Selects `node` in the page, presses `button` in its details, and waits until the page shows the
 /// node in `state`.
-fn change(page: &mut Page, node: usize, button: &str, state: &str) {
+pub(crate) fn change(page: &mut Page, node: usize, button: &str, state: &str) {
     page.click(&format!("[data-node='{node}']"), "");
     page.wait(&format!(
         "document.querySelector('#details h2')?.textContent.startsWith('n{node} ')"
