@@ -52,7 +52,7 @@ def measure(client: str, program: str, folder: Path, profiles: Path) -> dict[str
     nodes = []
     for file in write_configurations(client, program, folder):
         valgrind = ["valgrind", "--tool=callgrind", f"--callgrind-out-file={profiles / file.stem}"]
-        nodes.append(subprocess.Popen([*valgrind, program, "node", str(file)], stderr=subprocess.DEVNULL))
+        nodes.append(subprocess.Popen([*valgrind, program, "node", "--config", str(file)], stderr=subprocess.DEVNULL))
     dumps = itertools.count(1)
 
     def run(*options: str) -> tuple[int, float]:
