@@ -103,7 +103,7 @@ pub const DISK_FULL: &str = "disk-full";
 pub const LOST_DISK: &str = "lost-disk";
 
 /// The name of a counter that appears in answers to [`Digests::Layout`] whenever [`LOST_DISK`] does
-/// not. A node of release 0.1.7 reports neither, so a missing [`LOST_DISK`] proves nothing.
+/// not. An export, also one of release 0.2.0, takes a node without this counter for one with a lost disk.
 pub const KEPT_DISKS: &str = "kept-disks";
 
 /// The name of a counter that appears in a node's status while it reaches too few nodes for its
