@@ -1,5 +1,5 @@
-//! The nodes of a large cluster that its smaller cluster keeps (`large.rs`), and how many of them
-//! each role needs.
+//! A large cluster is checked on a few of its nodes (`large.rs`). This file describes these nodes,
+//! and says how many of them a scenario needs.
 
 use super::{Fault, Property, Scenario};
 use dynamo_protocol::ring::Strategy;

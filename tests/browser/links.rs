@@ -6,7 +6,7 @@ use crate::faithful::{WINDOW, drop_file, shows};
 use crate::served::Served;
 use dynamo_harness::commands::{command, finish};
 
-/// The search for this run takes about as long as the page allows, so either end is right.
+/// The search for this run takes about as long as the page allows, so the page may show the run or a command.
 pub(crate) fn long_search() {
     let _shared = crate::MACHINE.read();
     let served = Served::start();

@@ -72,7 +72,7 @@ pub(crate) fn late_answer() {
     }
 }
 
-/// Only an `Application` brings such keys to the Explorer. A Chinese letter is two columns wide.
+/// Only an `Application` brings keys in other scripts to the Explorer. A Chinese letter is two columns wide.
 pub(crate) fn other_scripts() {
     let _shared = crate::MACHINE.read();
     let keys = ["корзина", "购物车购物车购物车"];

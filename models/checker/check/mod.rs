@@ -145,6 +145,7 @@ pub use gaps::Gap;
 pub use monitor::outcomes_of;
 pub use planning::lemmas::{needs_stale_read, ruling_out};
 pub use planning::schedule::schedule;
+pub use planning::search_folder::SearchFolder;
 pub use planning::verdicts::Method;
 pub use report::{OutcomeList, Report, Searched};
 pub use searching::decide::decide_with_searches;

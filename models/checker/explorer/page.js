@@ -247,7 +247,7 @@
         body { height: 100vh; display: flex; flex-direction: column }
         .main-flex { flex: 1; min-height: 0; flex-wrap: nowrap }
         .main-flex > * { display: flex; flex-direction: column; overflow: auto }
-        /* A diagram is up to 900px wide, so the lists give way in a narrow window. */
+        /* A diagram is up to 900px wide, so in a narrow window the left column shrinks. */
         .main-flex-left { flex: 0 0 clamp(300px, 100vw - 950px, 410px); min-width: 0 }
         .main-flex-left > :is(ul, ol) { overflow: auto; flex: 0 1 auto; min-height: 2.6em; max-height: 30vh; margin: 0 }
         .main-flex-left > .path-list { flex: 1 1 0; min-height: 5em; max-height: none }

@@ -1,4 +1,4 @@
-//! A set of a few nodes. Each request has three such sets, so they take no allocation.
+//! A set of nodes that allocates nothing for up to three of them. Each request builds such sets.
 
 use crate::ids::NodeId;
 use alloc::collections::BTreeSet;

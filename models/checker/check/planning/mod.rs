@@ -6,6 +6,7 @@
 //! | `goal.rs` | what a search tries to find, such as a violation of a property |
 //! | `record.rs` | the kinds of search, and the results that each search leaves |
 //! | `budgets.rs` | how many states a search may visit |
+//! | `search_folder.rs` | the temporary folder of a search on disk |
 //! | `storage.rs` | where a search keeps its states |
 //! | `placed_models.rs` | one model for each placement of the keys on the ring |
 //! | `lemmas.rs` | the properties from which it follows that an outcome never happens |
@@ -29,5 +30,6 @@ pub(crate) mod record;
 pub(crate) mod row_input;
 pub(crate) mod rows;
 pub(crate) mod schedule;
+pub(crate) mod search_folder;
 pub(crate) mod storage;
 pub(crate) mod verdicts;

@@ -2,11 +2,11 @@
 //! resumes a search with the chosen storage.
 
 use super::record::Search;
+use super::search_folder::SearchFolder;
 use crate::check::{CheckError, key};
 use crate::cluster_model::{Action, ClusterModel, Packed, PackedAction};
 use crate::scenario::Property;
 use crate::search::{Checkpoint, Exhaust, Exploration, Limits, Progress, Spill, Stopped};
-use std::fs::{self, File};
 use std::path::Path;
 
 /// A callback that receives the counts of a search so far, and returns false to stop the search.
@@ -98,11 +98,7 @@ pub(crate) fn explore<S: Exhaust>(
         return space.in_memory(properties, every_way, limits, report);
     };
     let mut search_on_disk = || -> Result<_, Box<dyn std::error::Error>> {
-        fs::create_dir_all(parent_folder)?;
-        remove_abandoned(parent_folder);
-        let folder = tempfile::TempDir::with_prefix_in(PREFIX, parent_folder)?;
-        // Ignore a failure: on a file system without locks, no search removes another's folder.
-        let _lock = File::create(folder.path().join(LOCK)).inspect(|file| _ = file.lock());
+        let folder = SearchFolder::new_in(parent_folder)?;
         // No later search reads these files, so they need no key that identifies the search.
         let no_key = "";
         Ok(space.on_disk(properties, limits, &Spill::new(folder.path(), no_key), report)?)
@@ -118,24 +114,4 @@ pub(crate) fn explore<S: Exhaust>(
             ..Exploration::empty()
         }
     })
-}
-
-/// The start of the name of a search's temporary folder.
-const PREFIX: &str = "dynamo-states-";
-/// The file that a search keeps locked while it uses its temporary folder.
-const LOCK: &str = "in-use";
-
-/// Removes the temporary folders that killed searches have left in `parent`.
-fn remove_abandoned(parent: &Path) {
-    for entry in fs::read_dir(parent).into_iter().flatten().flatten() {
-        let folder = entry.path();
-        // A search takes its lock before it writes any other file.
-        let has_states = || fs::read_dir(&folder).is_ok_and(|files| files.count() > 1);
-        if entry.file_name().to_string_lossy().starts_with(PREFIX)
-            && has_states()
-            && File::open(folder.join(LOCK)).is_ok_and(|file| file.try_lock().is_ok())
-        {
-            _ = fs::remove_dir_all(&folder);
-        }
-    }
 }

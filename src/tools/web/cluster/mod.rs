@@ -66,7 +66,7 @@ pub struct Reply {
 /// Why a [`Reply`] has no answer. Each variant has the cause, for the user.
 #[derive(Clone, Debug)]
 pub enum Unanswered {
-    /// The request has certainly reached no node, so a put is not applied.
+    /// The request could not be delivered, and a put is certainly not applied.
     NotSent(String),
     /// The client has stopped waiting. A put may be applied, now or later.
     GivenUp(String),

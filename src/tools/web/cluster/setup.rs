@@ -52,7 +52,7 @@ impl Plan {
         let field = |name: &str| FIELDS.iter().find(|field| field.0 == name);
         let number = |name| field(name).expect("it is in the form").number(query);
         let (nodes, bits) = (number("nodes")?, number("bits")?);
-        // An empty field must be refused here, because `given` takes it for a missing one.
+        // An empty N, R or W is refused here. Otherwise it would silently get its default value.
         for name in ["n", "r", "w"] {
             query.number(name)?;
         }

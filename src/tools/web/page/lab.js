@@ -131,7 +131,7 @@ async function show(form) {
   ready();
 }
 
-// Marks the entry of the navigation bar that the subject `about` belongs to, and no other.
+// Highlights the one tab that shows views of the kind `about`.
 function markTab(about) {
   for (const link of all("nav a", document)) link.toggleAttribute("aria-current", link.dataset.shows.split(" ").includes(about));
 }

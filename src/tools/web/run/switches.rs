@@ -26,6 +26,7 @@ pub(super) fn written(link: Query, scenario: &Scenario) -> Query {
 
 /// Turns on, in `scenario`, each switch that `link` names.
 pub(super) fn read(link: &Query, scenario: &mut Scenario) {
-    scenario.faults.has_effects_of_format_2 |= link.has(FORMAT_2);
+    // Without steps the page would search, and a verdict must be about today's faults.
+    scenario.faults.has_effects_of_format_2 |= link.has(FORMAT_2) && link.has("steps");
     scenario.faults.doubtful_puts_are_late |= link.has(LATE_PUTS);
 }

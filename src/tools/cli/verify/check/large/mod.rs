@@ -12,7 +12,7 @@ use crate::verify::INCONCLUSIVE;
 use crate::{BAD_USAGE, say_error, tell};
 use anyhow::Context as _;
 use clap::Args;
-use dynamo_models::check::{Check, CheckError, Report};
+use dynamo_models::check::{Check, CheckError, Report, SearchFolder};
 use dynamo_models::search::{MOST_WORKERS, SpillError, Stopped, Team};
 use std::io::ErrorKind::StorageFull;
 use std::path::PathBuf;
@@ -112,9 +112,7 @@ impl Large {
         let folder = match &self.spill {
             Some(folder) => folder,
             None => {
-                let parent = super::engine::overflow_folder();
-                temporary = std::fs::create_dir_all(&parent)
-                    .and_then(|()| tempfile::TempDir::with_prefix_in("dynamo-states-", parent))
+                temporary = SearchFolder::new_in(&super::engine::overflow_folder())
                     .context("cannot make a temporary folder: name one with --spill")?;
                 temporary.path()
             }
