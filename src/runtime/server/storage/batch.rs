@@ -22,6 +22,9 @@ pub(super) const REMOVED: u32 = u32::MAX;
 /// that is too long for any batch, so [`entries`] stops there.
 const PADDING: [u8; ENTRY_BYTES] = [0, 0, 0, 0, 0, 0xff];
 
+/// The bytes of a batch's header.
+pub(super) type Head = [u8; HEAD_BYTES];
+
 /// Identifies a generation of the log. A new generation begins when a store continues after losing
 /// commits. The high bits are the store's random id, and the low 16 bits count its generations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,10 +46,6 @@ impl Generation {
     /// The random number that all generations of one store share.
     pub fn store(self) -> u64 {
         self.0 >> Generation::COUNT_BITS
-    }
-
-    fn is_of_store(self, other: Generation) -> bool {
-        self.store() == other.store()
     }
 }
 
@@ -83,24 +82,6 @@ impl<'a> Batch<'a> {
         Some(Batch { commit: commit_of(head), oldest: u64_at(head, 36), entries: &rest[..length] })
     }
 
-    /// Returns the next intact batch in `bytes`, and the number of damaged bytes before it.
-    pub(super) fn next(bytes: &'a [u8], life: Generation) -> Option<(usize, Batch<'a>)> {
-        Batch::parse(bytes).map(|batch| (0, batch)).or_else(|| Batch::find(bytes, life))
-    }
-
-    /// Scans damaged bytes for the next intact batch of this store, and returns it with its offset.
-    /// A client's value cannot be mistaken for a batch, because clients do not know the store's
-    /// random id.
-    fn find(bytes: &'a [u8], life: Generation) -> Option<(usize, Batch<'a>)> {
-        let heads = bytes.windows(HEAD_BYTES).enumerate();
-        // Compare the magic and the store id first, and compute the checksum last. A client's value
-        // could contain many fake headers of long batches, each costly to checksum.
-        let mut ours = heads.filter(|(_, head)| {
-            head[..4] == MAGIC && Generation(u64_at(head, 12)).is_of_store(life)
-        });
-        ours.find_map(|(at, _)| Some((at, Batch::parse(&bytes[at..])?)))
-    }
-
     pub(super) fn length(&self) -> usize {
         HEAD_BYTES + self.entries.len()
     }
@@ -109,6 +90,11 @@ impl<'a> Batch<'a> {
 /// Returns the total length of the batch whose header is `head`. `None` if `head` is not a header.
 pub(super) fn length_of(head: &[u8]) -> Option<usize> {
     (head.len() == HEAD_BYTES && head[..4] == MAGIC).then(|| HEAD_BYTES + u32_at(head, 4) as usize)
+}
+
+/// Whether `head` looks like the header of a batch of the same store as `life`.
+pub(super) fn is_of_store(head: &[u8], life: Generation) -> bool {
+    head[..4] == MAGIC && commit_of(head).life.store() == life.store()
 }
 
 /// Returns the checksum that is stored in the batch header `head`.

@@ -5,7 +5,7 @@ use std::io::{Error, Result};
 use std::ops::Range;
 
 /// The size of a disk page, the unit in which a read succeeds or fails.
-const PAGE_BYTES: usize = 4096;
+pub(super) const PAGE_BYTES: usize = 4096;
 
 /// A start reads the files in pieces of this size, so that it needs little memory.
 pub const PIECE_BYTES: usize = if cfg!(test) { PAGE_BYTES } else { 1 << 20 };
@@ -24,7 +24,8 @@ pub trait Files {
     /// Reads a `range` of a file, and fills unreadable pages with zeros. The returned flag is false
     /// if any page was unreadable.
     fn read_what_is_readable(&self, number: u64, range: Range<usize>) -> (Vec<u8>, bool) {
-        read_file(self, number, range.clone()).unwrap_or_else(|_| (vec![0; range.len()], false))
+        let (bytes, unread) = read_pages(self, number, range);
+        (bytes, unread.is_none())
     }
 
     /// Writes `bytes` at offset `at`. Until [`Files::sync`], a crash may undo any of the written
@@ -40,19 +41,23 @@ pub trait Files {
     fn remove(&mut self, number: u64) -> Result<()>;
 }
 
-/// Reads a file like [`Files::read_what_is_readable`], with zeros for unreadable pages. Also
-/// returns whether all pages could be read.
-///
-/// A page counts as unreadable only if it keeps failing while other pages can be read. If all pages
-/// from the start of the file fail, the device may only be disconnected, so the function returns an
-/// error instead.
-pub(super) fn read_file<F: Files + ?Sized>(
+/// The pages of a range that could not be read.
+pub(super) struct UnreadPages {
+    /// The error of the first attempt to read the range.
+    pub(super) error: Error,
+    /// Whether no page of the range could be read.
+    pub(super) are_all: bool,
+}
+
+/// Reads a `range` of a file, with zeros for unreadable pages. A page counts as unreadable only if
+/// it keeps failing.
+pub(super) fn read_pages<F: Files + ?Sized>(
     files: &F,
     number: u64,
     range: Range<usize>,
-) -> Result<(Vec<u8>, bool)> {
+) -> (Vec<u8>, Option<UnreadPages>) {
     let error = match files.read(number, range.start as u64, range.len()) {
-        Ok(bytes) => return Ok((bytes, true)),
+        Ok(bytes) => return (bytes, None),
         Err(error) => error,
     };
     let first_page = range.start / PAGE_BYTES;
@@ -67,13 +72,8 @@ pub(super) fn read_file<F: Files + ?Sized>(
         });
         futile_rounds += usize::from(unread.len() == before);
     }
-    if range.start == 0 && pages > 1 && unread.len() == pages {
-        let what = format!(
-            "no page of log file {number} can be read ({error}); if that lasts, move the file away"
-        );
-        return Err(Error::new(error.kind(), what));
-    }
-    let is_whole = unread.is_empty();
+    let unread =
+        (!unread.is_empty()).then_some(UnreadPages { error, are_all: unread.len() == pages });
     bytes.drain(..range.start % PAGE_BYTES);
-    Ok((bytes, is_whole))
+    (bytes, unread)
 }

@@ -13,7 +13,9 @@
 //! |---|---|
 //! | `batch`, [`records`] | the format |
 //! | `index` | the position of each record |
-//! | `recover` | reads a log at a start; distinguishes an unfinished last write from damage |
+//! | `recover` | opens a log at a start; distinguishes an unfinished last write from damage |
+//! | `reader` | reads one file in pieces, and finds its intact batches |
+//! | `survey` | builds the index from these batches, and notes what is missing |
 //! | `salvage` | reads what is left of a damaged batch |
 //! | `patch` | repairs a damaged log in place |
 //! | `clean` | compaction: frees the space of outdated records |
@@ -24,9 +26,11 @@ mod clean;
 pub mod files;
 mod index;
 mod patch;
+mod reader;
 pub mod records;
 mod recover;
 mod salvage;
+mod survey;
 #[cfg(test)]
 mod tests;
 mod usage;

@@ -5,8 +5,9 @@
 //! or changed. If the repair is interrupted, the next start finds the remaining damage. A power cut
 //! can tear a batch that is being rewritten, so the node first saves that batch's bytes.
 
-use super::batch::{self, Commit, HEAD_BYTES};
-use super::files::Files;
+use super::batch::{self, Commit, Generation, HEAD_BYTES};
+use super::files::{Files, PIECE_BYTES};
+use super::reader::pieces;
 use super::{FILE_BYTES, Log};
 use dynamo_protocol::store::RecordKey;
 use std::io;
@@ -38,20 +39,66 @@ pub(super) struct Gap {
     pub(super) oldest: u64,
 }
 
-/// One write that repairs a gap: `(file, offset, bytes)`.
-type Patch = (u64, u64, Vec<u8>);
+/// A range of a file that a repair overwrites.
+#[derive(Clone, Debug)]
+pub(super) struct Patch {
+    file: u64,
+    range: Range<usize>,
+    content: Content,
+}
+
+/// What a [`Patch`] writes. The bytes are built during the write, because the damage can be longer
+/// than the node's free memory.
+#[derive(Clone, Debug)]
+enum Content {
+    /// These bytes, and then zeros to the end of the range.
+    Bytes(Vec<u8>),
+    /// One empty batch for each commit in `numbers`.
+    Fillers { numbers: Range<u64>, life: Generation, oldest: u64 },
+}
+
+impl Patch {
+    /// A patch that writes `bytes`, and then zeros to the end of `range`.
+    pub(super) fn new(file: u64, range: Range<usize>, bytes: &[u8]) -> Patch {
+        let without_zeros = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
+        Patch { file, range, content: Content::Bytes(bytes[..without_zeros].to_vec()) }
+    }
+
+    fn write_to(self, files: &mut impl Files) -> io::Result<()> {
+        let Patch { file, range, content } = self;
+        match content {
+            Content::Bytes(bytes) => {
+                let mut rest = bytes.into_iter().chain(std::iter::repeat(0));
+                for piece in pieces(range) {
+                    let written = Vec::from_iter(rest.by_ref().take(piece.len()));
+                    files.write(file, piece.start as u64, &written)?;
+                }
+            }
+            Content::Fillers { numbers, life, oldest } => {
+                let (mut at, mut pending) = (range.start, Vec::new());
+                for number in numbers.clone() {
+                    // The batches share the range equally. A later start reads each batch whole, so
+                    // none may be much longer than the batches that were lost.
+                    let length = (range.end - at - pending.len()) / (numbers.end - number) as usize;
+                    if pending.len() + length > PIECE_BYTES {
+                        files.write(file, at as u64, &pending)?;
+                        at += std::mem::take(&mut pending).len();
+                    }
+                    let commit = Commit { life, number, durable: 0 };
+                    pending.extend(batch::padded(&[], length, commit, oldest));
+                }
+                files.write(file, at as u64, &pending)?;
+            }
+        }
+        files.sync(file)
+    }
+}
 
 impl Gap {
-    /// Builds one empty batch for each commit in `numbers`. The last one is padded so that the
-    /// total size is `length`.
-    fn fillers(&self, numbers: Range<u64>, length: usize) -> Vec<u8> {
-        let mut bytes = Vec::with_capacity(length);
-        for number in numbers.clone() {
-            let length = if number + 1 == numbers.end { length - bytes.len() } else { HEAD_BYTES };
-            let commit = Commit { life: self.next.life, number, durable: 0 };
-            bytes.extend(batch::padded(&[], length, commit, self.oldest));
-        }
-        bytes
+    /// A patch that fills `range` of `file` with empty batches for the lost commits `numbers`.
+    fn fillers(&self, numbers: Range<u64>, file: u64, range: Range<usize>) -> Patch {
+        let content = Content::Fillers { numbers, life: self.next.life, oldest: self.oldest };
+        Patch { file, range, content }
     }
 }
 
@@ -68,9 +115,8 @@ impl<F: Files> Log<F> {
     /// The disk has failed.
     pub fn patch(mut self) -> io::Result<bool> {
         let Some(patches) = self.all_patches() else { return Ok(false) };
-        for (file, at, bytes) in patches {
-            self.files.write(file, at, &bytes)?;
-            self.files.sync(file)?;
+        for patch in patches {
+            patch.write_to(&mut self.files)?;
         }
         for (file, _) in self.sealed.iter().filter(|(_, length)| **length == 0) {
             self.files.remove(*file)?;
@@ -85,13 +131,17 @@ impl<F: Files> Log<F> {
     pub fn save_damaged(&self, out: &mut impl io::Write) -> io::Result<()> {
         let Some(patches) = self.all_patches() else { return Ok(()) };
         for (file, length) in self.files.list()? {
+            let mut ranges = Vec::new();
             if self.sealed.get(&file) == Some(&0) {
-                out.write_all(&self.files.read(file, 0, length as usize)?)?;
+                ranges.push(0..length as usize);
             }
-            for (_, at, bytes) in patches.iter().filter(|patch| patch.0 == file) {
-                let is_at_end = self.sealed.get(&file) == Some(at);
-                let count = if is_at_end { (length - at) as usize } else { bytes.len() };
-                out.write_all(&self.files.read(file, *at, count)?)?;
+            for patch in patches.iter().filter(|patch| patch.file == file) {
+                let is_at_end = self.sealed.get(&file) == Some(&(patch.range.start as u64));
+                let end = if is_at_end { length as usize } else { patch.range.end };
+                ranges.push(patch.range.start..end);
+            }
+            for piece in ranges.into_iter().flat_map(pieces) {
+                out.write_all(&self.files.read(file, piece.start as u64, piece.len())?)?;
             }
         }
         Ok(())
@@ -114,7 +164,12 @@ impl<F: Files> Log<F> {
 
     fn patches(&self, gap: &Gap) -> Option<Vec<Patch>> {
         let (end, room) = (gap.next.number, (gap.bytes.len() / HEAD_BYTES) as u64);
-        let first = gap.before.map_or(end.checked_sub(1), |before| before.checked_add(1))?;
+        let first = match gap.before {
+            Some(before) => before.checked_add(1)?,
+            // The start of the log is damaged, so the number of lost commits is unknown. One batch
+            // for each piece of the damage keeps the batches short.
+            None => end.checked_sub(1)?.saturating_sub((gap.bytes.len() / PIECE_BYTES) as u64),
+        };
         // Each lost commit is replaced by an empty batch. The damaged bytes may be too few to hold
         // all these batches. So only the batches from number `middle` on overwrite the damaged
         // bytes. Batches with lower numbers are appended to the previous file.
@@ -126,11 +181,10 @@ impl<F: Files> Log<F> {
             if gap.bytes.start > 0 || length > FILE_BYTES {
                 return None;
             }
-            patches.push((*file, *at, gap.fillers(first..middle, length as usize)));
+            patches.push(gap.fillers(first..middle, *file, *at as usize..(at + length) as usize));
         }
         if middle < end {
-            let fillers = gap.fillers(middle..end, gap.bytes.len());
-            patches.push((gap.file, gap.bytes.start as u64, fillers));
+            patches.push(gap.fillers(middle..end, gap.file, gap.bytes.clone()));
         }
         (middle < end || gap.bytes.is_empty()).then_some(patches)
     }

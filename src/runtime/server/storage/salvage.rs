@@ -7,7 +7,10 @@
 //! Recovery does not search the remaining bytes for records, because a client's value can look like
 //! a record.
 
-use super::batch::{self, Batch, CHECKED_FROM, Commit, Generation, HEAD_BYTES};
+use super::batch::{self, Batch, CHECKED_FROM, Commit, Generation, HEAD_BYTES, Head};
+use super::files::Files;
+use super::reader::Reader;
+use std::ops::Range;
 
 /// The polynomial of CRC-32, with its bits in reverse order.
 const POLYNOMIAL: u32 = 0xedb8_8320;
@@ -31,12 +34,13 @@ pub(super) struct Salvaged {
 }
 
 impl Salvaged {
-    /// Reads the damaged batch at the start of `damaged`, or returns `None` if no batch is
-    /// recognisable there. `before` and `after` are the commits that precede and follow these
-    /// bytes. `life` is a generation of this store, and `oldest` is the oldest file that the log
-    /// needed at the commit `before`.
-    pub(super) fn read(
-        damaged: &[u8],
+    /// Reads the damaged batch at the start of the range `damaged` of `file`, or returns `None` if no
+    /// batch is recognisable there. `before` and `after` are the commits that precede and follow
+    /// these bytes. `life` is a generation of this store, and `oldest` is the oldest file that the
+    /// log needed at the commit `before`.
+    pub(super) fn read<F: Files>(
+        file: &mut Reader<'_, F>,
+        damaged: Range<usize>,
         (before, after): (Option<Commit>, Option<Commit>),
         life: Generation,
         oldest: u64,
@@ -44,11 +48,12 @@ impl Salvaged {
         if damaged.len() < HEAD_BYTES {
             return None;
         }
-        if let Some(restored) = Salvaged::with_one_bit_restored(damaged) {
+        let head = file.head(damaged.start)?;
+        if let Some(restored) = Salvaged::with_one_bit_restored(file, &damaged, head) {
             return Some(restored);
         }
-        let length = batch::length_of(&damaged[..HEAD_BYTES])?;
-        let claimed = batch::commit_of(damaged);
+        let length = batch::length_of(&head)?;
+        let claimed = batch::commit_of(&head);
         let follows = before.is_none_or(|before| before.number.wrapping_add(1) == claimed.number);
         if !follows || claimed.life.store() != life.store() {
             return None;
@@ -56,28 +61,49 @@ impl Salvaged {
         // If the intact batch after the damage has the next commit number, all damaged bytes belong
         // to this batch. Ignore the length in its header then, which may be damaged too.
         let is_alone = after.is_some_and(|after| claimed.number.wrapping_add(1) == after.number);
-        let end = if is_alone { damaged.len() } else { length.min(damaged.len()) };
+        let end = if is_alone { damaged.end } else { damaged.end.min(damaged.start + length) };
         // The other fields of the header cannot be verified. So take the generation and the oldest
         // file from the previous commit. Set `durable` to 0, which claims nothing about synced
         // commits.
         let commit = Commit { life, number: claimed.number, durable: 0 };
-        let entries = damaged[HEAD_BYTES..end].to_vec();
+        let entries = file.bytes(damaged.start + HEAD_BYTES..end).to_vec();
         Some(Salvaged { commit, oldest, entries, damage: Damage::Unknown })
     }
 
-    fn with_one_bit_restored(damaged: &[u8]) -> Option<Salvaged> {
-        let mut bytes = damaged.to_vec();
-        // First try the bit that the checksum points to. The checksum does not cover the magic, the
-        // length or itself, so also try each bit of these fields.
-        for bit in flipped_bit(damaged).into_iter().chain(0..8 * CHECKED_FROM) {
-            bytes[bit / 8] ^= 1 << (bit % 8);
-            if let Some(Batch { commit, oldest, entries }) = Batch::parse(&bytes) {
-                let (entries, damage) = (entries.to_vec(), Damage::Bit(bit / 8));
-                return Some(Salvaged { commit, oldest, entries, damage });
+    /// Restores the batch at the start of `damaged`, if a single flipped bit explains its damage.
+    /// `head` is its header as it is on disk.
+    fn with_one_bit_restored<F: Files>(
+        file: &mut Reader<'_, F>,
+        damaged: &Range<usize>,
+        head: Head,
+    ) -> Option<Salvaged> {
+        let range_of = |head: &Head| {
+            let length = batch::length_of(head).filter(|length| *length <= damaged.len())?;
+            Some(damaged.start..damaged.start + length)
+        };
+        // The checksum does not cover the magic, the length or itself, so try each bit of these
+        // fields.
+        for bit in 0..8 * CHECKED_FROM {
+            let mut restored = head;
+            restored[bit / 8] ^= 1 << (bit % 8);
+            if let Some(range) = range_of(&restored)
+                && file.checksum(range.clone()) == batch::checksum_of(&restored)
+            {
+                return Salvaged::with_bit_flipped(file.bytes(range), bit);
             }
-            bytes[bit / 8] ^= 1 << (bit % 8);
         }
-        None
+        let range = range_of(&head)?;
+        let difference = batch::checksum_of(&head) ^ file.checksum(range.clone());
+        let bit = flipped_bit(difference, range.len())?;
+        Salvaged::with_bit_flipped(file.bytes(range), bit)
+    }
+
+    fn with_bit_flipped(damaged: &[u8], bit: usize) -> Option<Salvaged> {
+        let mut bytes = damaged.to_vec();
+        bytes[bit / 8] ^= 1 << (bit % 8);
+        let Batch { commit, oldest, .. } = Batch::parse(&bytes)?;
+        bytes.drain(..HEAD_BYTES);
+        Some(Salvaged { commit, oldest, entries: bytes, damage: Damage::Bit(bit / 8) })
     }
 
     pub(super) fn batch(&self) -> Batch<'_> {
@@ -85,14 +111,12 @@ impl Salvaged {
     }
 }
 
-/// Returns the index of the single bit whose flip would explain the wrong checksum of the batch at
-/// the start of `bytes`, if there is one. This can be computed, because a flipped bit changes a CRC
-/// by a value that depends only on the bit's distance from the end.
-fn flipped_bit(bytes: &[u8]) -> Option<usize> {
-    let end = batch::length_of(&bytes[..HEAD_BYTES])?;
-    let difference = batch::checksum_of(bytes) ^ crc32fast::hash(bytes.get(CHECKED_FROM..end)?);
+/// Returns the index of the single bit whose flip would change the checksum of a batch of `length`
+/// bytes by `difference`, if there is one. This can be computed, because a flipped bit changes a
+/// CRC by a value that depends only on the bit's distance from the end.
+fn flipped_bit(difference: u32, length: usize) -> Option<usize> {
     let mut change = 1;
-    for bit in (8 * CHECKED_FROM..8 * end).rev() {
+    for bit in (8 * CHECKED_FROM..8 * length).rev() {
         change = if change & 1 == 1 { (change >> 1) ^ POLYNOMIAL } else { change >> 1 };
         if change == difference {
             return Some(bit);

@@ -2,6 +2,7 @@
 //! power cuts that leave only some pages written.
 
 mod damaged_batches;
+mod long_damage;
 
 use super::files::Files;
 use super::{Commit, Failure, Generation, Log};
@@ -29,6 +30,8 @@ struct File {
     /// The number of reads of this file so far. A read fails if its number is in `failing`.
     reads: usize,
     failing: std::ops::Range<usize>,
+    /// The most bytes that one read or one write has carried.
+    longest_access: usize,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -49,6 +52,7 @@ impl Files for Disk {
         let mut files = self.0.borrow_mut();
         let file = files.get_mut(&number).ok_or_else(|| Error::other("no such file"))?;
         file.reads += 1;
+        file.longest_access = file.longest_access.max(length);
         if file.failing.contains(&file.reads) {
             return Err(Error::other("the device is away"));
         }
@@ -63,7 +67,8 @@ impl Files for Disk {
 
     fn write(&mut self, number: u64, at: u64, bytes: &[u8]) -> Result<()> {
         let mut files = self.0.borrow_mut();
-        let written = &mut files.get_mut(&number).expect("it was created").written;
+        let File { written, longest_access, .. } = files.get_mut(&number).expect("it was created");
+        *longest_access = bytes.len().max(*longest_access);
         let end = at as usize + bytes.len();
         written.resize(written.len().max(end), 0);
         written[at as usize..end].copy_from_slice(bytes);

@@ -1,0 +1,101 @@
+//! Tests that a node with little memory can recover from damage of any length and at any place.
+
+use super::{Disk, GENERATION, PAGE_BYTES, Records, all};
+use crate::storage::Log;
+use crate::storage::files::PIECE_BYTES;
+use crate::storage::reader::Reader;
+use dynamo_protocol::ids::ClientId;
+use dynamo_protocol::store::{Record, RecordKey};
+use std::ops::Range;
+
+/// This many commits fill one file, and most of a second one.
+const COMMITS: u64 = 1800;
+
+/// Writes a log in which each commit adds one record. Also returns the bytes of each commit, as the
+/// number of a file and a range in it.
+fn written() -> (Disk, Vec<(u64, Range<usize>)>) {
+    let disk = Disk::default();
+    let mut log = Log::open(disk.clone(), None).unwrap().log;
+    log.begin_generation(GENERATION);
+    let mut places = Vec::new();
+    for number in 0..COMMITS {
+        log.put(RecordKey::Session(ClientId(number)), &Record::Session(number));
+        let (file, begins) = (log.current, log.end);
+        log.commit(true).unwrap();
+        let ends = log.sealed.get(&file).unwrap_or(&log.end);
+        places.push((file, begins as usize..*ends as usize));
+    }
+    assert_eq!(log.current, 2);
+    (disk, places)
+}
+
+/// Applies `damage` to one file, then opens and repairs the log. Checks that this keeps the records
+/// of all untouched commits, and that no read or write is longer than a piece.
+fn recover_from(file: u64, damage: impl Fn(&mut Vec<u8>)) {
+    let (disk, places) = written();
+    let intact = disk.0.borrow()[&file].written.clone();
+    let mut damaged = intact.clone();
+    damage(&mut damaged);
+    disk.0.borrow_mut().get_mut(&file).unwrap().written.clone_from(&damaged);
+
+    let opened = Log::open(disk.clone(), Some((GENERATION, COMMITS))).unwrap();
+    assert!(opened.has_gap);
+    let found: Records = opened.log.readable().collect();
+    for (number, (holder, bytes)) in (0..).zip(places) {
+        if holder != file || intact[bytes.clone()] == damaged[bytes] {
+            assert!(
+                found.contains_key(&RecordKey::Session(ClientId(number))),
+                "commit {number} in file {holder}, damage in {file}"
+            );
+        }
+    }
+    opened.log.save_damaged(&mut std::io::sink()).unwrap();
+    assert!(opened.log.patch().unwrap());
+    let patched = Log::open(disk.clone(), None).unwrap();
+    assert!(!patched.has_gap);
+    assert_eq!(all(&patched.log).unwrap(), found);
+    for file in disk.0.borrow().values() {
+        assert!(file.longest_access <= PIECE_BYTES, "{} bytes at once", file.longest_access);
+    }
+}
+
+#[test]
+fn early_damage_in_a_long_file_is_repaired_in_pieces() {
+    for file in [1, 2] {
+        recover_from(file, |bytes| bytes[200] ^= 0xff);
+    }
+}
+
+#[test]
+fn a_header_that_claims_a_long_batch_is_not_believed() {
+    for file in [1, 2] {
+        // This bit adds 32 KiB to the length of the file's first batch.
+        recover_from(file, |bytes| bytes[5] ^= 0x80);
+    }
+}
+
+#[test]
+fn long_damage_is_repaired_in_pieces() {
+    for filler in [0, 0xa5] {
+        for file in [1, 2] {
+            for end in [PAGE_BYTES + 300, 8 * PAGE_BYTES] {
+                recover_from(file, |bytes| bytes[300..end].fill(filler));
+            }
+        }
+        recover_from(1, |bytes| bytes[300..].fill(filler));
+        recover_from(1, |bytes| bytes[..8 * PAGE_BYTES].fill(filler));
+    }
+    recover_from(2, |bytes| bytes[300..].fill(0xa5));
+}
+
+#[test]
+fn a_header_is_found_at_each_offset_of_a_piece() {
+    let (disk, places) = written();
+    let batch = disk.0.borrow()[&1].written[places[0].1.clone()].to_vec();
+    for at in PIECE_BYTES - 100..PIECE_BYTES + 100 {
+        let bytes = [vec![0xa5; at], batch.clone()].concat();
+        let length = bytes.len();
+        disk.0.borrow_mut().get_mut(&1).unwrap().written = bytes;
+        assert_eq!(Reader::new(&disk, 1, length).find_batch(0, GENERATION), Some(at));
+    }
+}
