@@ -12,15 +12,13 @@
 
 mod evaluate;
 mod formula;
-pub(crate) mod hashes;
 mod parse;
 mod tokens;
 
 pub(crate) use evaluate::{Arguments, Element, Structure};
 pub use tokens::SyntaxError;
 
-use hashbrown::HashTable;
-use hashes::hash_of_name;
+use foldhash::HashMap;
 use std::collections::BTreeSet;
 
 /// Identifies a sort (a type of the Ivy model). Sorts are numbered in the order of declaration.
@@ -42,9 +40,9 @@ pub struct Model {
     pub(crate) prefix: String,
     pub(crate) sorts: Vec<String>,
     pub(crate) symbols: Vec<Symbol>,
-    /// The indexes of `symbols`, by the hashes of their names. The refinement check looks up a name
+    /// The indexes of `symbols`, by their names. The refinement check looks up a name
     /// for each fact of each step, so a linear search would slow down every check.
-    pub(crate) symbol_ids: HashTable<SymbolId>,
+    pub(crate) symbol_ids: HashMap<String, SymbolId>,
     pub(crate) axioms: Vec<Claim>,
     pub(crate) invariants: Vec<Claim>,
     pub(crate) init: Action,
@@ -153,14 +151,12 @@ impl Model {
     }
 
     pub(crate) fn symbol(&self, name: &str) -> Option<SymbolId> {
-        self.symbol_ids.find(hash_of_name(name), |id| self.symbols[*id].name == name).copied()
+        self.symbol_ids.get(name).copied()
     }
 
     fn add_symbol(&mut self, symbol: Symbol) {
-        let id = self.symbols.len();
+        self.symbol_ids.entry(symbol.name.clone()).or_insert(self.symbols.len());
         self.symbols.push(symbol);
-        let hash = |id: &SymbolId| hash_of_name(&self.symbols[*id].name);
-        self.symbol_ids.insert_unique(hash(&id), id, hash);
     }
 
     #[cfg(test)]
