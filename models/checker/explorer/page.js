@@ -108,17 +108,7 @@
         const parts = state.split(/\n(?! )/).filter((part) => part && !/^messages in flight|: FALSE$/.test(part));
         const isOfNodes = (part) => /^(nodes\n|cut off |not heard )/.test(part);
         one('#nodes').textContent = parts.filter(isOfNodes).join('\n').replace(/^nodes\n|^ +/gm, '');
-        one('#rest').textContent = joinStages(parts.filter((part) => !isOfNodes(part))).join('\n');
-    }
-
-    // Joins the lines of the nodes that are in the same stage of a layout change, as in "n0 n1: moving".
-    function joinStages(parts) {
-        const stageOf = (part) => part.match(/^n\d+(: .*)$/)?.[1];
-        return [...new Set(parts.map((part) => {
-            const stage = stageOf(part);
-            if (!stage) return part;
-            return parts.filter((other) => stageOf(other) === stage).map((other) => other.split(':')[0]).join(' ') + stage;
-        }))];
+        one('#rest').textContent = parts.filter((part) => !isOfNodes(part)).join('\n');
     }
 
     // Writes the verdict and its cause above the diagram, and marks the steps of the cause.

@@ -129,10 +129,18 @@ impl<'a, M: Encodes> States<'a, M> {
         }
         let mut text = cluster.state_in_words(trace.last());
         let numbers = NodeNumbers::of(cluster.scenario());
+        // The nodes in one stage of a layout change share a line, as in "n0 n1: moving".
+        let mut stages: Vec<(String, String)> = Vec::new();
         for (node, host) in trace.last().nodes.iter().enumerate() {
+            let Some(stage) = cluster.stage(node, host) else { continue };
             let name = numbers.name(node as u64);
-            let stage = cluster.stage(node, host).map(|stage| numbers.named(&stage));
-            text.extend(stage.map(|stage| format!("\n{name}: {stage}")));
+            match stages.iter_mut().find(|(_, known)| *known == stage) {
+                Some((names, _)) => *names += &format!(" {name}"),
+                None => stages.push((name.to_string(), stage)),
+            }
+        }
+        for (names, stage) in stages {
+            text += &format!("\n{names}: {}", numbers.named(&stage));
         }
         // Add a fingerprint. The page treats states with equal text as the same state, but the text
         // above omits details in which states can differ.
