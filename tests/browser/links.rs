@@ -6,20 +6,20 @@ use crate::faithful::{WINDOW, drop_file, shows};
 use crate::served::Served;
 use dynamo_harness::commands::{command, finish};
 
-/// The search for this run takes about as long as the page allows, so the page may show the run or a command.
+/// If the page has too little time to find a run, it shows a command that finds the run.
 pub(crate) fn long_search() {
     let _shared = crate::MACHINE.read();
     let served = Served::start();
     let cluster = "n=3&r=2&w=2&quorum=strict&read-repair=blocking";
     let mut page = Page::open(&format!("{}#promises?{cluster}", served.address), WINDOW);
-    page.click("[data-promise=monotonic-reads] a", "Watch the run");
-    page.wait("one('.player, .verdict')");
-    let shown = if page.value("Boolean(one('.player'))") == true {
-        page.text("one('.caption').innerText")
-    } else {
-        let line = page.text("one('.verdict code').textContent");
-        finish(&mut command(line.strip_prefix("dynamo ").unwrap())).1
-    };
+    let watch = "all('[data-promise=monotonic-reads] a').find((link) => link.innerText.includes('Watch the run'))";
+    page.wait(watch);
+    let hurried = Served::with_timeout("10ms");
+    let run = page.text(&format!("{watch}.hash"));
+    page.go_to(&format!("{}{run}", hurried.address));
+    page.wait("one('.verdict code')");
+    let line = page.text("one('.verdict code').textContent");
+    let shown = finish(&mut command(line.strip_prefix("dynamo ").unwrap())).1;
     assert!(shown.contains("loses its disk"), "{shown}");
 }
 

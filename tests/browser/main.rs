@@ -66,7 +66,7 @@ fn main() {
         trial("the_live_cluster_keeps_typed_text", faithful::typed_text, has_browser),
         trial("no_cluster_ends_unasked", faithful::no_cluster_ends_unasked, has_browser),
         trial("the_page_answers_its_own_question", faithful::own_question, has_browser),
-        trial("a_long_search_ends_with_the_run_or_its_command", links::long_search, has_browser),
+        trial("a_search_that_is_cut_short_names_a_command", links::long_search, has_browser),
         trial("a_saved_scenario_keeps_its_change_and_bound", links::saved_change, has_browser),
         trial("traces_of_format_2_play_to_their_end", links::old_traces, has_browser),
         trial("requests_by_hand_are_shown_and_counted", live::by_hand, has_browser),

@@ -15,9 +15,14 @@ pub(crate) struct Served {
 }
 
 impl Served {
+    /// Starts a server whose searches have so much time that a busy machine changes no answer.
     pub(crate) fn start() -> Served {
-        let mut process =
-            command("web --port 0 --no-browser").stdout(Stdio::piped()).spawn().unwrap();
+        Served::with_timeout("10m")
+    }
+
+    pub(crate) fn with_timeout(timeout: &str) -> Served {
+        let mut web = command(&format!("web --port 0 --no-browser --timeout {timeout}"));
+        let mut process = web.stdout(Stdio::piped()).spawn().unwrap();
         let mut line = String::new();
         BufReader::new(process.stdout.take().unwrap()).read_line(&mut line).unwrap();
         let address = line.split(' ').next().unwrap().to_owned();

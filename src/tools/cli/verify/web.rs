@@ -1,5 +1,6 @@
 //! `dynamo web`: serves the page of `dynamo-web` to this machine, and answers its queries.
 
+use super::check::question;
 use super::{INTERRUPTED, interruptible, say};
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
@@ -18,8 +19,6 @@ use std::sync::atomic::Ordering;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-/// The time limit of one search. One query from the web page may need several searches.
-const PATIENCE: Duration = Duration::from_secs(30);
 /// The maximum size of a query from the web page, in bytes. It is large because a query may contain
 /// a trace file.
 const MAX_QUESTION: usize = 16 << 20;
@@ -44,10 +43,13 @@ pub(crate) struct WebArgs {
     /// Print the address, but do not open a browser
     #[arg(long)]
     no_browser: bool,
+    /// Time limit for each round of a search, such as 30s or 5m
+    #[arg(long, value_name = "TIME", default_value = "30s", value_parser = question::duration)]
+    timeout: Duration,
     /// Write the page to this file instead of serving it. The file works without a server or a
     /// network. Needs a build with `--features page`. Without that feature, run the command in a
     /// clone of the repository: it then compiles the page's engine, which takes a few minutes
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["port", "no_browser"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["port", "no_browser", "timeout"])]
     output: Option<PathBuf>,
 }
 
@@ -72,7 +74,12 @@ pub(crate) fn run(args: WebArgs) -> anyhow::Result<ExitCode> {
     let real =
         |plan: &Plan| playground::start(plan, &INTERRUPTED).map_err(|error| format!("{error:#}"));
     let clusters = Clusters::with_real(Box::new(real));
-    let site = Site { page: page(Engine::Server), clusters, turns: Mutex::default() };
+    let site = Site {
+        page: page(Engine::Server),
+        timeout: args.timeout,
+        clusters,
+        turns: Mutex::default(),
+    };
     http::serve(&listener, MAX_QUESTION, &INTERRUPTED, |request| site.respond(request));
     // Stop the clusters that the web page has started. For clusters of real node processes, this
     // also deletes their data.
@@ -119,6 +126,8 @@ fn open(address: &str) {
 
 struct Site {
     page: String,
+    /// The time limit of one search. One query from the web page may need several searches.
+    timeout: Duration,
     clusters: Clusters,
     /// For each open browser page, the highest navigation counter that it has sent. A page
     /// increments its counter when the user navigates. The server then cancels that page's queries
@@ -166,7 +175,7 @@ impl Site {
         // lower count then stop.
         latest(turn);
         let mut report = |_: &Progress| latest(turn) == turn;
-        let limits = Limits { time: Some(PATIENCE), ..interruptible() };
+        let limits = Limits { time: Some(self.timeout), ..interruptible() };
         dynamo_web::answer(
             question,
             &mut Work { limits, report: &mut report, clusters: &self.clusters },
