@@ -21,8 +21,9 @@ impl FewNodes {
 
     /// Returns whether the set had `node`.
     pub(super) fn remove(&mut self, node: NodeId) -> bool {
-        let index = self.0.iter().position(|other| *other == node);
-        index.map(|index| self.0.remove(index)).is_some()
+        let Some(index) = self.0.iter().position(|other| *other == node) else { return false };
+        self.0.remove(index);
+        true
     }
 
     pub(super) fn clear(&mut self) {

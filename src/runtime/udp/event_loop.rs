@@ -34,9 +34,6 @@ use std::time::{Duration, Instant};
 /// often.
 const MAX_BATCH_DATAGRAMS: usize = 256;
 
-/// An iteration of the event loop seldom sends more datagrams than this.
-const USUAL_DATAGRAMS: usize = 16;
-
 const SOCKET: Token = Token(0);
 const STOP: Token = Token(1);
 
@@ -374,8 +371,7 @@ impl Driver for UdpServer {
     /// member are grouped, so that they share system calls. Datagrams to members go before those to
     /// clients, because one of them carries the work of many clients.
     fn send(&mut self, first: Datagram) {
-        let mut ready = Vec::with_capacity(USUAL_DATAGRAMS);
-        ready.push((first, self.server.last_batching()));
+        let mut ready = vec![(first, self.server.last_batching())];
         while let Some(datagram) = self.server.next_datagram() {
             ready.push((datagram, self.server.last_batching()));
         }

@@ -135,11 +135,12 @@ fn kibibytes(text: &str, name: &str) -> Option<u64> {
 
 /// The number that follows `name` at the beginning of a line.
 fn value(text: &str, name: &str) -> Option<u64> {
-    let mut rests = text.lines().filter_map(|line| line.strip_prefix(name));
-    rests
-        .find(|rest| rest.starts_with(char::is_whitespace))?
-        .split_whitespace()
-        .next()?
-        .parse()
-        .ok()
+    for line in text.lines() {
+        if let Some(rest) = line.strip_prefix(name)
+            && rest.starts_with(char::is_whitespace)
+        {
+            return rest.split_whitespace().next()?.parse().ok();
+        }
+    }
+    None
 }

@@ -4,7 +4,7 @@
 use super::saved::{Row, to_microseconds};
 use super::{Reply, Unanswered, name_of_result};
 use dynamo_protocol::ids::NodeId;
-use dynamo_protocol::message::{Answer, Replicas};
+use dynamo_protocol::message::{Answer, PutResult, Replicas};
 use dynamo_protocol::versions::{Context, Written};
 use dynamo_protocol::words::visible;
 use dynamo_simulator::pbs::Histogram;
@@ -150,13 +150,19 @@ fn in_words(answer: Result<Answer, Unanswered>, operation: &str) -> (String, Vec
         Ok(Answer::Stored { replicas }) => stored(&replicas),
         Ok(Answer::Found { siblings, .. }) => return found(&siblings),
         Ok(Answer::NotFound { .. }) => "there is no value".into(),
-        Ok(Answer::QuorumUnavailable { got, need }) => {
-            in_doubt(format!("only {got} of {need} nodes answered"))
+        Ok(answer) => {
+            let cause = match answer {
+                Answer::QuorumUnavailable { got, need } => {
+                    format!("only {got} of {need} nodes answered")
+                }
+                _ => answer.to_string(),
+            };
+            if matches!(PutResult::of(&answer), PutResult::MaybeApplied) {
+                in_doubt(cause)
+            } else {
+                cause
+            }
         }
-        Ok(answer @ (Answer::TimedOut | Answer::OtherSession { .. })) => {
-            in_doubt(answer.to_string())
-        }
-        Ok(answer @ Answer::Refused(_)) => answer.to_string(),
         Err(Unanswered::GivenUp(why)) => in_doubt(why),
         Err(Unanswered::NotSent(why)) => format!("not sent: {why}"),
         Err(Unanswered::NotChanged(why)) => why,

@@ -40,9 +40,11 @@ impl Offers {
         }
         // Replace each owner's count of unconfirmed hints, and do not add to it. A new batch
         // includes the hints of the previous batch that are still unconfirmed.
-        offered.sort_unstable();
-        for batch in offered.chunk_by(NodeId::eq) {
-            self.0.insert(batch[0], batch.len());
+        for home in &offered {
+            self.0.remove(home);
+        }
+        for home in offered {
+            *self.0.entry(home).or_default() += 1;
         }
         done
     }
