@@ -109,11 +109,12 @@ impl Copy {
         );
     }
 
-    /// Checks the default suite with the planted bug `number` enabled. Returns the unexpected
-    /// verdicts if the suite detects the bug. `mistake` can specify which property must detect the
-    /// bug, and in at least how many scenarios.
-    pub(crate) fn check(&self, number: usize, mistake: &Mistake) -> Option<String> {
+    /// Checks the default suite with the planted bug `number` enabled, and begins with the scenarios
+    /// `first`. Returns the unexpected verdicts if the suite detects the bug. `mistake` can specify
+    /// which property must detect the bug, and in at least how many scenarios.
+    pub(crate) fn check(&self, number: usize, mistake: &Mistake, first: &str) -> Option<String> {
         let mut runner = Command::new(self.0.join("target/release/examples/runner"));
+        runner.env("DYNAMO_FIRST", first);
         runner.env("DYNAMO_SCENARIOS", mistake.scenarios.unwrap_or(1).to_string());
         run(runner.envs(mistake.property.iter().map(|name| ("DYNAMO_PROPERTY", name))), number)
     }
@@ -288,12 +289,12 @@ pub(crate) const UNIT_TESTS: [&str; 11] = [
 
 pub(crate) const SIMULATOR_TESTS: [&str; 4] = ["test", "--release", "--test", "simulator"];
 
-/// The time limit for one run of the suite or of the core's tests. A planted mistake may cause an
-/// endless loop.
+/// The time limit for one run of the suite or of some tests. A planted mistake may cause an endless
+/// loop.
 const TIME_LIMIT: Duration = Duration::from_secs(600);
 
-/// Runs `program` with the planted bug `mistake` enabled. Returns the reason if the program fails
-/// or exceeds the time limit.
+/// Runs `program` with the planted bug `mistake` enabled. Returns the reason if the program fails.
+/// A run that exceeds the time limit has not noticed the bug, because the machine may only be busy.
 fn run(program: &mut Command, mistake: usize) -> Option<String> {
     let output = tempfile::tempfile().expect("a file for the output");
     let (out, errors) = (output.try_clone(), output.try_clone());
@@ -302,25 +303,23 @@ fn run(program: &mut Command, mistake: usize) -> Option<String> {
     let (mut child, start) = (program.spawn().expect("it was built"), Instant::now());
     let status = loop {
         if let Some(status) = child.try_wait().expect("it is a child") {
-            break Some(status);
+            break status;
         }
         if start.elapsed() > TIME_LIMIT {
             child.kill().and_then(|()| child.wait()).expect("it is a child");
-            break None;
+            assert_ne!(mistake, 0, "{program:?} does not end, even without a mistake");
+            println!("inconclusive: with mistake {mistake}, {program:?} has not ended in time");
+            return None;
         }
         std::thread::sleep(Duration::from_millis(20));
     };
-    if status.is_some_and(|status| status.success()) {
+    if status.success() {
         return None;
     }
     let said = read(output);
     let panic = said.lines().find(|line| line.contains("panicked at"));
     let last = said.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or_default();
-    Some(match (status, panic) {
-        (None, _) => format!("{last}: does not end"),
-        (_, Some(panic)) => panic.trim().to_owned(),
-        _ => last.to_owned(),
-    })
+    Some(panic.map_or(last, str::trim).to_owned())
 }
 
 fn read(mut file: fs::File) -> String {

@@ -14,11 +14,13 @@
 
 mod copy;
 mod list;
+mod noticed_in;
 mod refinement;
 mod weave;
 
 use copy::{CORE_TESTS, Copy, REDUCTION_TESTS, SIMULATOR_TESTS, UNIT_TESTS, sources};
 use list::{Catcher, Mistake, mistakes};
+use noticed_in::NoticedIn;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
@@ -96,12 +98,19 @@ fn every_mistake_is_noticed() {
     if are_for_check {
         copy.build(&RUNNER);
         assert_eq!(
-            copy.check(0, &Mistake::default()),
+            copy.check(0, &Mistake::default(), ""),
             None,
             "without a mistake every verdict is as expected"
         );
     }
-    let mut found = by_check(&copy, &asked);
+    let mut noticed_in = NoticedIn::load(&workspace);
+    let mut found = by_check(&copy, &asked, &noticed_in);
+    for ((_, mistake), found) in asked.iter().zip(&found) {
+        if let Some((_, said)) = found {
+            noticed_in.learn(mistake, said);
+        }
+    }
+    noticed_in.save(&all);
     for catcher in [
         Catcher::Simulator,
         Catcher::Copies,
@@ -204,7 +213,7 @@ fn outdated(workspace: &Path, all: &[Mistake]) -> Vec<String> {
 
 /// Runs the scenario suite once for each planted bug that a scenario can expose. Uses all CPU
 /// cores, with one bug on each.
-fn by_check(copy: &Copy, asked: &[(usize, &Mistake)]) -> Vec<Found> {
+fn by_check(copy: &Copy, asked: &[(usize, &Mistake)], noticed_in: &NoticedIn) -> Vec<Found> {
     let (next, found) = (AtomicUsize::new(0), Mutex::new(vec![None; asked.len()]));
     std::thread::scope(|scope| {
         for _ in 0..std::thread::available_parallelism().map_or(1, usize::from) {
@@ -216,7 +225,8 @@ fn by_check(copy: &Copy, asked: &[(usize, &Mistake)]) -> Vec<Found> {
                     if mistake.caught_by > Catcher::Check {
                         continue;
                     }
-                    let noticed = copy.check(*number, mistake).map(|said| (Catcher::Check, said));
+                    let said = copy.check(*number, mistake, noticed_in.scenarios(mistake));
+                    let noticed = said.map(|said| (Catcher::Check, said));
                     tell(mistake, &noticed);
                     found.lock().expect("no panic")[index] = noticed;
                 }

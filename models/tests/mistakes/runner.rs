@@ -1,5 +1,5 @@
 //! Checks scenarios as `dynamo check` does, to see whether they detect a planted bug (a mistake).
-//! The smallest scenarios run first, and the generated ones last. This program is compiled in the
+//! The smallest scenarios run early, and the generated ones last. This program is compiled in the
 //! copy of the workspace that contains the mistakes, as an example of `dynamo-models`.
 //!
 //! The arguments are scenarios or folders. Without arguments, the program checks the default suite.
@@ -9,6 +9,7 @@
 //! It reads these environment variables:
 //!
 //! - `DYNAMO_MISTAKE` selects the mistake.
+//! - `DYNAMO_FIRST` names scenarios that run before all others, with spaces between them.
 //! - `DYNAMO_SCENARIOS` (default 1): the program fails as soon as this many scenarios have an
 //!   unexpected verdict.
 //! - `DYNAMO_PROPERTY`: if it is set, other properties are ignored.
@@ -23,7 +24,7 @@ use dynamo_models::cluster_model::{KnownGossip, RealPuts, coarse, coarse_form, m
 use dynamo_models::cluster_model::placements::Placements;
 use dynamo_models::cluster_model::{Abstraction, ClusterModel};
 use dynamo_models::search::{Exhaust as _, Limits, Threads};
-use dynamo_models::analyses::generator::draws::draws;
+use dynamo_models::analyses::generator::draws::{Draw, draws};
 use dynamo_models::scenario::{Property, Scenario, Tier};
 use dynamo_models::trace::{Trace, text::text};
 use std::collections::BTreeMap;
@@ -31,6 +32,12 @@ use std::num::NonZero;
 use std::process::ExitCode;
 
 const STUCK: &str = "its setup is impossible";
+
+/// One scenario of the suite.
+enum Case<'a> {
+    Written(&'a Scenario),
+    Generated(Draw),
+}
 
 fn main() -> ExitCode {
     let here = env!("CARGO_MANIFEST_DIR");
@@ -53,13 +60,12 @@ fn main() -> ExitCode {
     scenarios.sort_by_key(|(name, _)| states(name));
     let enough = std::env::var("DYNAMO_SCENARIOS").map_or(1, |text| text.parse().expect("a number"));
     let only = std::env::var("DYNAMO_ONLY").unwrap_or_default();
-    let written = scenarios.iter().filter(|_| only != "generated").filter_map(|(name, scenario)| {
+    let check_written = |name: &String, scenario: &Scenario| {
         // Set a state limit, because a planted bug may make the state space infinite. The limit is
         // generous because it also applies to the searches that look ahead from single states.
         // A look-ahead search can be far larger than the main search.
         let limit = 10 * states(name) + 1_100_000;
         let limits = Limits { states: Some(limit), threads: NonZero::new(1), ..Limits::default() };
-        println!("{name}");
         let mut check = Check::new(scenario).limits(limits);
         if only == "own" {
             // Save time by not repeating the check with other owners of the key. That could change
@@ -68,31 +74,36 @@ fn main() -> ExitCode {
         } else if !tells {
             check = check.testing_the_protocol();
         }
-        let Ok(report) = check.run() else { return Some((name.clone(), vec![STUCK.into()])) };
+        let Ok(report) = check.run() else { return vec![STUCK.into()] };
         println!("{name}: {} states", report.unique());
         if tells {
             tell(&report);
         }
-        Some((name.clone(), wrong(&report)))
-    });
-    let drawn = draws(0).into_iter().filter(|_| !tells && only != "written" && only != "own");
-    let skipped = std::env::var("DYNAMO_WITHOUT").unwrap_or_default();
-    let drawn = drawn.filter(|draw| {
-        let name = draw.name();
-        name.rsplit_once('-').is_some_and(|(kind, _)| skipped.split(',').all(|other| other != kind))
-    });
-    let generated = drawn.filter_map(|it| {
-        let wrong = match it.with_impossible_setup() {
-            Some(_) => vec![STUCK.into()],
-            None => match it.test() {
-                tested if tested.stall.is_some() => vec!["a change never ends".into()],
-                tested => wrong(&tested.sample.refuted?),
-            },
-        };
-        Some((format!("generated-{}", it.name()), wrong))
-    });
+        wrong(&report)
+    };
+    let mut cases = Vec::new();
+    if only != "generated" {
+        cases.extend(scenarios.iter().map(|(name, scenario)| (name.clone(), Case::Written(scenario))));
+    }
+    if !tells && only != "written" && only != "own" {
+        let skipped = std::env::var("DYNAMO_WITHOUT").unwrap_or_default();
+        for draw in draws(0) {
+            let name = draw.name();
+            if name.rsplit_once('-').is_some_and(|(kind, _)| skipped.split(',').all(|other| other != kind)) {
+                cases.push((format!("generated-{name}"), Case::Generated(draw)));
+            }
+        }
+    }
+    let first = std::env::var("DYNAMO_FIRST").unwrap_or_default();
+    let places: BTreeMap<&str, usize> = first.split(' ').zip(0..).collect();
+    cases.sort_by_key(|(name, _)| places.get(name.as_str()).copied().unwrap_or(usize::MAX));
     let mut noticed = Vec::new();
-    for (name, mut wrong) in written.chain(generated) {
+    for (name, case) in cases {
+        println!("{name}");
+        let mut wrong = match case {
+            Case::Written(scenario) => check_written(&name, scenario),
+            Case::Generated(draw) => check_generated(&draw),
+        };
         wrong.retain(|it| it != STUCK || std::env::var("DYNAMO_PROPERTY").is_err());
         if !wrong.is_empty() {
             noticed.push(format!("{name}: {}", wrong.join(", ")));
@@ -103,6 +114,18 @@ fn main() -> ExitCode {
         }
     }
     ExitCode::SUCCESS
+}
+
+/// Returns the unexpected results of a generated scenario.
+fn check_generated(draw: &Draw) -> Vec<String> {
+    if draw.with_impossible_setup().is_some() {
+        return vec![STUCK.into()];
+    }
+    let tested = draw.test();
+    if tested.stall.is_some() {
+        return vec!["a change never ends".into()];
+    }
+    tested.sample.refuted.as_ref().map(wrong).unwrap_or_default()
 }
 
 /// Checks an application that is correct on the ideal store: a get returns both of two concurrent puts.
