@@ -77,8 +77,8 @@ impl Patch {
             Content::Fillers { numbers, life, oldest } => {
                 let (mut at, mut pending) = (range.start, Vec::new());
                 for number in numbers.clone() {
-                    // The batches share the range equally. A later start reads each batch whole, so
-                    // none may be much longer than the batches that were lost.
+                    // All batches get the same length, because a later start reads each one into
+                    // memory whole.
                     let length = (range.end - at - pending.len()) / (numbers.end - number) as usize;
                     if pending.len() + length > PIECE_BYTES {
                         files.write(file, at as u64, &pending)?;
@@ -166,8 +166,8 @@ impl<F: Files> Log<F> {
         let (end, room) = (gap.next.number, (gap.bytes.len() / HEAD_BYTES) as u64);
         let first = match gap.before {
             Some(before) => before.checked_add(1)?,
-            // The start of the log is damaged, so the number of lost commits is unknown. One batch
-            // for each piece of the damage keeps the batches short.
+            // The start of the log is damaged, so the number of lost commits is unknown. Assume one
+            // for each piece of damaged bytes, so that no empty batch is longer than a piece.
             None => end.checked_sub(1)?.saturating_sub((gap.bytes.len() / PIECE_BYTES) as u64),
         };
         // Each lost commit is replaced by an empty batch. The damaged bytes may be too few to hold

@@ -1,5 +1,6 @@
-//! Reads one file of the log at a start, piece by piece. However the file is damaged, the reader
-//! holds only one piece in memory, or one batch if that is longer.
+//! Reads one file of the log at a start, piece by piece. The reader holds only one piece in memory,
+//! or one batch if that is longer. So it reads some bytes again, and a faulty disk can then return
+//! other bytes than before.
 
 use super::batch::{self, Batch, CHECKED_FROM, Generation, HEAD_BYTES, Head};
 use super::files::{Files, PAGE_BYTES, PIECE_BYTES, read_pages};
@@ -42,12 +43,17 @@ impl<'a, F: Files> Reader<'a, F> {
         Err(io::Error::new(error.kind(), what))
     }
 
+    /// Drops the piece in memory, so that the next bytes come from the disk.
+    pub(super) fn forget(&mut self) {
+        (self.piece, self.begins) = (Vec::new(), 0);
+    }
+
     /// Returns the bytes in `range`, which must lie within the file.
     pub(super) fn bytes(&mut self, range: Range<usize>) -> &[u8] {
         if range.start < self.begins || range.end > self.begins + self.piece.len() {
             let end = self.length.min(range.start + PIECE_BYTES).max(range.end);
             // The old piece is freed first, so that the two are never in memory together.
-            self.piece = Vec::new();
+            self.forget();
             let (piece, unread) = read_pages(self.files, self.number, range.start..end);
             (self.piece, self.begins) = (piece, range.start);
             self.has_readable_page |= unread.as_ref().is_none_or(|unread| !unread.are_all);
@@ -96,7 +102,7 @@ impl<'a, F: Files> Reader<'a, F> {
         }
         let mut at = from + 1;
         while at + HEAD_BYTES <= self.length {
-            // A page at a time is searched, because it is usually part of the piece in memory.
+            // The search takes one page at a time, because a longer range would often force a read.
             let bytes = self.bytes(at..self.length.min(at + PAGE_BYTES));
             // The checksum is computed last. A client's value could contain many fake headers of
             // long batches, each costly to checksum.

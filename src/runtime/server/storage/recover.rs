@@ -84,16 +84,18 @@ impl<F: Files> Log<F> {
         for (&number, &length) in &found {
             let mut file = Reader::new(&files, number, length as usize);
             let (intact, synced) = survey.load_intact(&mut file);
+            // A faulty read may have ended the intact batches, so the rest is read a second time.
+            file.forget();
             if Some(number) == last_file {
                 let durable = durable_in(&mut file, intact, answered, synced);
-                end = survey.load_rest(&mut file, intact, durable);
+                end = survey.load_rest(&mut file, intact, durable)?;
                 tail_bytes = file.written_after(end);
                 survey.has_gap |=
                     tail_bytes > 0 && survey.last.map_or(0, |last| last.number) < durable;
             } else {
                 // This is not the last file, so all its commits were durable: the log syncs a file
                 // before it starts the next file.
-                let end = survey.load_rest(&mut file, intact, u64::MAX);
+                let end = survey.load_rest(&mut file, intact, u64::MAX)?;
                 // The log writes at least one batch to a file before it starts the next file. So a
                 // file without a readable batch is damaged.
                 survey.has_skipped |= end == 0;
@@ -150,7 +152,7 @@ impl<F: Files> Log<F> {
 
 /// Returns the highest commit number known to have been synced. It is computed from `answered`, the
 /// last acknowledged commit, and from the batch headers of the log's last `file`, from the offset
-/// `at` on. `earlier` sums up the batches before that offset.
+/// `at` on. `earlier` is the generation and the highest synced commit of the batches before `at`.
 fn durable_in<F: Files>(
     file: &mut Reader<'_, F>,
     mut at: usize,

@@ -10,6 +10,7 @@ use super::reader::Reader;
 use super::records::{Unread, decode_key, read_record};
 use super::salvage::{Damage, Salvaged};
 use dynamo_protocol::versions::Versioning;
+use std::io;
 
 /// A generation of the log, and the number of a commit that was synced.
 pub(super) type Synced = (Generation, u64);
@@ -57,30 +58,39 @@ impl Survey {
     /// Indexes the batches of `file` from the offset `at` on, and what is left of damaged ones.
     /// Returns the offset at which the last batch ends. Commits up to number `durable` are known to
     /// have been synced.
+    ///
+    /// # Errors
+    /// Two reads disagree on whether a batch is intact. Going on could drop intact batches.
     pub(super) fn load_rest<F: Files>(
         &mut self,
         file: &mut Reader<'_, F>,
         mut at: usize,
         durable: u64,
-    ) -> usize {
+    ) -> io::Result<usize> {
         let number = file.number;
+        let unreliable = || {
+            let what =
+                format!("two reads of log file {number} differ; check the disk, and start again");
+            io::Error::new(io::ErrorKind::InvalidData, what)
+        };
         loop {
             let next = file.find_batch(at, self.life).unwrap_or(file.length);
-            let after = file.head(next).map(|head| batch::commit_of(&head));
+            let after = file.batch(next).map(|batch| batch.commit);
+            if next > at && file.batch(at).is_some() {
+                return Err(unreliable());
+            }
             let salvaged =
                 Salvaged::read(file, at..next, (self.last, after), self.life, self.oldest);
             let (begins, batch, damage) = match &salvaged {
                 Some(salvaged) if salvaged.batch().commit.number <= durable => {
                     (at, salvaged.batch(), salvaged.damage)
                 }
-                _ => match file.batch(next) {
-                    Some(batch) => (next, batch, Damage::None),
-                    None => return at,
-                },
+                _ if next == file.length => return Ok(at),
+                _ => (next, file.batch(next).ok_or_else(unreliable)?, Damage::None),
             };
             let before = self.last.map(|last| last.number);
             if !self.takes(&batch, begins > at, durable) {
-                return at;
+                return Ok(at);
             }
             if begins > at
                 || before.is_some_and(|before| before.wrapping_add(1) != batch.commit.number)

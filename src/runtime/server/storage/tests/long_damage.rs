@@ -99,3 +99,38 @@ fn a_header_is_found_at_each_offset_of_a_piece() {
         assert_eq!(Reader::new(&disk, 1, length).find_batch(0, GENERATION), Some(at));
     }
 }
+
+#[test]
+fn one_wrong_read_does_not_cut_off_the_last_commit() {
+    let (disk, places) = written();
+    let (file, last) = places.last().unwrap();
+    for read in 1..40 {
+        for stored in disk.0.borrow_mut().values_mut() {
+            (stored.reads, stored.garbled) = (0, Some((read, last.end - 1)));
+        }
+        // After a power cut, the node may not know which commit it has acknowledged last.
+        let _ = Log::open(disk.clone(), None);
+        assert_eq!(disk.0.borrow()[file].written.len(), last.end, "read {read}");
+    }
+}
+
+#[test]
+fn one_wrong_read_after_long_damage_does_not_end_the_file() {
+    let (disk, places) = written();
+    let (next, last) = (places[200].1.clone(), places.iter().rposition(|place| place.0 == 1));
+    disk.0.borrow_mut().get_mut(&1).unwrap().written[places[5].1.start..next.start].fill(0xa5);
+    let mut refusals = 0;
+    for read in 1..80 {
+        for stored in disk.0.borrow_mut().values_mut() {
+            (stored.reads, stored.garbled) = (0, Some((read, next.end - 1)));
+        }
+        match Log::open(disk.clone(), Some((GENERATION, COMMITS))) {
+            Ok(opened) => {
+                let name = RecordKey::Session(ClientId(last.unwrap() as u64));
+                assert!(opened.log.readable().any(|(found, _)| found == name), "read {read}");
+            }
+            Err(_) => refusals += 1,
+        }
+    }
+    assert!(refusals > 0, "no wrong read has met the batch after the damage");
+}

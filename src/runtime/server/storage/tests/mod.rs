@@ -30,6 +30,8 @@ struct File {
     /// The number of reads of this file so far. A read fails if its number is in `failing`.
     reads: usize,
     failing: std::ops::Range<usize>,
+    /// The number of a read that returns a wrong byte, and that byte's offset in the file.
+    garbled: Option<(usize, usize)>,
     /// The most bytes that one read or one write has carried.
     longest_access: usize,
 }
@@ -61,8 +63,15 @@ impl Files for Disk {
         if file.unreadable.is_some_and(|bad| pages.contains(&(bad / PAGE_BYTES))) {
             return Err(Error::other("a bad page"));
         }
-        let bytes = file.written.get(from..to);
-        bytes.map(<[u8]>::to_vec).ok_or_else(|| Error::other("beyond the end"))
+        let mut bytes =
+            file.written.get(from..to).ok_or_else(|| Error::other("beyond the end"))?.to_vec();
+        if let Some((read, wrong)) = file.garbled
+            && read == file.reads
+            && (from..to).contains(&wrong)
+        {
+            bytes[wrong - from] ^= 0xff;
+        }
+        Ok(bytes)
     }
 
     fn write(&mut self, number: u64, at: u64, bytes: &[u8]) -> Result<()> {
