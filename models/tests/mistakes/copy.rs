@@ -6,6 +6,7 @@ use crate::weave::{Place, find, weave};
 use dynamo_models::clock::Instant;
 use std::collections::BTreeMap;
 use std::fs;
+use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -293,8 +294,10 @@ pub(crate) const SIMULATOR_TESTS: [&str; 4] = ["test", "--release", "--test", "s
 /// loop.
 const TIME_LIMIT: Duration = Duration::from_secs(600);
 
+const SIGKILL: i32 = 9;
+
 /// Runs `program` with the planted bug `mistake` enabled. Returns the reason if the program fails.
-/// A run that exceeds the time limit has not noticed the bug, because the machine may only be busy.
+/// A run that is killed for its time or memory has not noticed the bug, because the machine may only be busy.
 fn run(program: &mut Command, mistake: usize) -> Option<String> {
     let output = tempfile::tempfile().expect("a file for the output");
     let (out, errors) = (output.try_clone(), output.try_clone());
@@ -306,13 +309,15 @@ fn run(program: &mut Command, mistake: usize) -> Option<String> {
             break status;
         }
         if start.elapsed() > TIME_LIMIT {
-            child.kill().and_then(|()| child.wait()).expect("it is a child");
-            assert_ne!(mistake, 0, "{program:?} does not end, even without a mistake");
-            println!("inconclusive: with mistake {mistake}, {program:?} has not ended in time");
-            return None;
+            child.kill().expect("it is a child");
         }
         std::thread::sleep(Duration::from_millis(20));
     };
+    if status.signal() == Some(SIGKILL) {
+        assert_ne!(mistake, 0, "{program:?} was killed, even without a mistake");
+        println!("inconclusive: with mistake {mistake}, {program:?} ran out of time or memory");
+        return None;
+    }
     if status.success() {
         return None;
     }

@@ -27,9 +27,9 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use weave::find;
 
-/// Cargo arguments that build `runner.rs`.
-const RUNNER: [&str; 7] =
-    ["build", "--release", "-p", "dynamo-models", "--no-default-features", "--example", "runner"];
+/// Cargo arguments that build `runner.rs`. They name no package, so that the libraries get the same
+/// features as for the tests, and are compiled only once.
+const RUNNER: [&str; 4] = ["build", "--release", "--example", "runner"];
 
 /// The planted bugs of `hidden/` that the search of the coarse abstraction does not find. Only the
 /// test of the abstraction's assumptions (premises) detects them. Each entry has the bug's name,
@@ -256,7 +256,7 @@ fn by_tests(copy: &Copy, catcher: Catcher, asked: &[(usize, &Mistake)], found: &
         copy.build(&[&REDUCTION_TESTS[..], &["--no-run"]].concat());
         Copy::verdicts
     } else {
-        copy.build(&["build", "--release", "-p", "dynamo-simulator", "--example", "seeds"]);
+        copy.build(&["build", "--release", "--example", "seeds"]);
         Copy::simulate
     };
     assert_eq!(run(copy, 0), None, "without a mistake no promise is broken");

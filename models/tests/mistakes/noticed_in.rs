@@ -28,8 +28,8 @@ impl NoticedIn {
         self.scenarios.get(&mistake.name).map_or("", String::as_str)
     }
 
-    /// Takes the scenarios of `mistake` from `said`, the last line of `runner.rs`. That line has the
-    /// form `scenario: verdicts; scenario: verdicts`.
+    /// Takes the scenarios of `mistake` from `said`, the last line that the runner printed. That
+    /// line has the form `scenario: verdicts; scenario: verdicts`.
     pub(crate) fn learn(&mut self, mistake: &Mistake, said: &str) {
         let mut names = Vec::new();
         for part in said.split("; ") {
