@@ -21,7 +21,7 @@ title = "a backlog of tombstones"
 nodes = 3
 cluster = { n = 3, r = 2, w = 2, reap = "on" }
 timers = { reap-ms = 1500 }
-load = { clients = 3, keys = 2000, duration-ms = 8000, think = { constant = 50 }, mix = { get = 0, update = 0, blind = 1, delete = 3 } }
+load = { clients = 3, keys = 2000, duration-ms = 20000, think = { constant = 50 }, mix = { get = 0, update = 0, blind = 1, delete = 3 } }
 "#;
 
 fn main() -> ExitCode {
