@@ -119,8 +119,8 @@ impl<'a> Searcher<'a> {
                 Extras { disk_check: false, ..extras },
             );
             let bounded = Bounded::new(&plain.packed, bound);
-            let found_in_plain =
-                bounded.search_for(&refuted, self.is_every_way(), self.limits(), self.progress);
+            let (found_in_plain, _ended) =
+                bounded.search_each(&refuted, self.is_every_way(), self.limits(), self.progress);
             self.conclude(&plain.model, &found_in_plain, SAME_END_FOR_ALL);
         }
         self.conclude(model, &found, ended);
@@ -239,19 +239,19 @@ impl<'a> Searcher<'a> {
             // search's bound does not confirm it. For example, only the bound on delays may keep
             // the replicas from agreeing. The search then shows nothing about the goal.
             let mut is_doubtful = found.trace(property).is_some();
-            for run in confirmed(model, property, found, is_full_search) {
+            for actions in confirmed(model, property, found, is_full_search) {
                 is_doubtful = false;
-                if !self.is_worth_recording(goal, faults_of(model, run)) {
+                let mut run = Run::new(goal, model, actions.to_vec());
+                if !self.is_worth_recording(goal, run.faults) {
                     continue;
                 }
                 // A counterexample of the full model is not shortened. If the search was
                 // breadth-first, it is already a shortest one.
-                let actions = if is_full_search {
-                    run.to_vec()
-                } else {
-                    shortened(model, property, run.into(), &|| self.deadline.met().is_none())
-                };
-                self.record.runs.push(Run::new(goal, model, actions));
+                if !is_full_search {
+                    let has_time = || self.deadline.met().is_none();
+                    run = Run::new(goal, model, shortened(model, property, run.actions, &has_time));
+                }
+                self.record.runs.push(run);
             }
             let has_ended = match &ended {
                 Some(fully_searched) => fully_searched.contains(&property),
@@ -427,12 +427,6 @@ impl<'a> Searcher<'a> {
         }
         self.query.storage_of(self.task).overflow(search)
     }
-}
-
-/// Replays `run`, and returns how many faults of each kind it has.
-fn faults_of(model: &ClusterModel, run: &[Action]) -> FaultCounts {
-    let last_state = run.iter().fold(model.initial(), |state, action| model.step(&state, action));
-    last_state.spent
 }
 
 /// Whether a search of the full model must stop now, to leave a part of the user's limit on states
