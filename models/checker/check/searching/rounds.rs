@@ -185,8 +185,7 @@ impl Query<'_> {
     ) -> Result<Record, CheckError> {
         let began = Instant::now();
         let mut record = Record::new(self.records().count(), plan, goals);
-        let other_counts = self.counts_beside(task, plan.search);
-        let mut used_states = other_counts.unique - self.states_of_first_tries(task, plan.search);
+        let (other_counts, mut used_states) = self.counts_beside(task, plan.search);
         // The schedule's row `first` makes a short first attempt on the full model. That attempt
         // must end at its own budget of states, because hitting the user's limit would end all
         // searches for these goals. So if both its budget and the states of earlier searches are
@@ -250,36 +249,28 @@ impl Query<'_> {
     /// Sums the counts of the searches for the goals of `task`, over all placements of the keys.
     /// Earlier attempts of `search` in this task are left out, because the new attempt visits their
     /// states again.
-    fn counts_beside(&self, task: &Task, search: Search) -> Progress {
-        let mut sum = Progress::default();
+    ///
+    /// Also returns how many of the states count towards the user's limit. Those of a short first
+    /// attempt on the full model (the schedule's row `first`) do not, if it ran out of budget.
+    /// Otherwise a higher limit could give a worse answer: a longer first attempt could use up the
+    /// states that the deciding search needs.
+    fn counts_beside(&self, task: &Task, search: Search) -> (Progress, u64) {
+        let (mut sum, mut used_states) = (Progress::default(), 0);
         for task_of_group in self.tasks_in(task.group) {
             let is_same_task = std::ptr::eq(task_of_group, task);
             for record in task_of_group.counted() {
                 let is_earlier_attempt = is_same_task && record.plan.search == search;
-                if !is_earlier_attempt {
-                    sum = sum.and(&record.counts.progress);
+                if is_earlier_attempt {
+                    continue;
+                }
+                sum = sum.and(&record.counts.progress);
+                let is_vain_first_try = record.plan.row == "first" && record.end == End::Budget;
+                if !is_vain_first_try {
+                    used_states += record.states();
                 }
             }
         }
-        sum
-    }
-
-    /// Returns the number of states that short first attempts on the full model (the schedule's row
-    /// `first`) have visited before they ran out of budget. Like `counts_beside`, it leaves out an
-    /// attempt that the new `search` repeats. These states do not count towards the user's limit.
-    /// Otherwise a higher limit could give a worse answer: a longer first attempt could use up the
-    /// states that the deciding search needs.
-    fn states_of_first_tries(&self, task: &Task, search: Search) -> u64 {
-        let mut states = 0;
-        for other in self.tasks_in(task.group) {
-            let is_retried = std::ptr::eq(other, task) && search == Search::Full;
-            for record in other.counted() {
-                if record.plan.row == "first" && record.end == End::Budget && !is_retried {
-                    states += record.counts.progress.unique;
-                }
-            }
-        }
-        states
+        (sum, used_states)
     }
 
     /// Whether `plan` comes before a search of the full model that saves its progress to files. The
