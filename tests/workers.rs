@@ -181,6 +181,18 @@ fn a_bad_list_of_workers_is_one_sentence() {
     }
 }
 
+/// Without `--worker`, a command with `--secrets` is refused.
+#[test]
+fn the_commands_that_a_worker_advises_name_no_secrets() {
+    let folder = tempfile::tempdir().unwrap();
+    assert!(command("secrets").arg(folder.path().join("private")).status().unwrap().success());
+    let secrets = folder.path().join("private/member.secrets");
+    let (workers, _) = hosts(folder.path(), 1);
+    let mut check = command(&format!("check hint {workers} --worker 0 --secrets"));
+    let said = String::from_utf8(check.arg(secrets).output().unwrap().stdout).unwrap();
+    assert!(said.contains("Next: dynamo check") && !said.contains("--secrets"), "{said}");
+}
+
 #[test]
 fn workers_need_the_same_secrets_and_need_some_beyond_loopback() {
     let folder = tempfile::tempdir().unwrap();

@@ -20,8 +20,8 @@ pub(in crate::verify) fn again(seed: u64) -> String {
 }
 
 /// The flags that select a search other than the default one. Suggested commands often remove them.
-const OTHER_SEARCH: [&str; 6] =
-    ["--engine", "--checkpoint", "--spill", "--resume", "--workers", "--worker"];
+const OTHER_SEARCH: [&str; 7] =
+    ["--engine", "--checkpoint", "--spill", "--resume", "--workers", "--worker", "--secrets"];
 
 /// Returns this process's command line with `options` appended. Removes the flags that select
 /// another search, and the limits on time, states and effort.
