@@ -100,14 +100,20 @@ fn a_header_is_found_at_each_offset_of_a_piece() {
     }
 }
 
+/// Makes the read of `file` with the number `read`, counted from now, return a wrong byte for the
+/// offset `at`.
+fn garble(disk: &Disk, file: u64, read: usize, at: usize) {
+    let mut files = disk.0.borrow_mut();
+    let stored = files.get_mut(&file).unwrap();
+    (stored.reads, stored.garbled) = (0, Some((read, at)));
+}
+
 #[test]
 fn one_wrong_read_does_not_cut_off_the_last_commit() {
     let (disk, places) = written();
     let (file, last) = places.last().unwrap();
     for read in 1..40 {
-        for stored in disk.0.borrow_mut().values_mut() {
-            (stored.reads, stored.garbled) = (0, Some((read, last.end - 1)));
-        }
+        garble(&disk, *file, read, last.end - 1);
         // After a power cut, the node may not know which commit it has acknowledged last.
         let _ = Log::open(disk.clone(), None);
         assert_eq!(disk.0.borrow()[file].written.len(), last.end, "read {read}");
@@ -121,9 +127,7 @@ fn one_wrong_read_after_long_damage_does_not_end_the_file() {
     disk.0.borrow_mut().get_mut(&1).unwrap().written[places[5].1.start..next.start].fill(0xa5);
     let mut refusals = 0;
     for read in 1..80 {
-        for stored in disk.0.borrow_mut().values_mut() {
-            (stored.reads, stored.garbled) = (0, Some((read, next.end - 1)));
-        }
+        garble(&disk, 1, read, next.end - 1);
         match Log::open(disk.clone(), Some((GENERATION, COMMITS))) {
             Ok(opened) => {
                 let name = RecordKey::Session(ClientId(last.unwrap() as u64));
