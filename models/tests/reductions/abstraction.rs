@@ -132,6 +132,16 @@ fn the_abstraction_misses_no_observation() {
     }
 }
 
+/// Under last-writer-wins, a put may replace the puts that were acknowledged before it began. So the
+/// abstraction must keep the runs in which the answer to a forwarded put is late. The scenario has a
+/// `[past]`, because without one the model lets a put with W=1 overlap the next put anyway.
+#[test]
+fn the_abstraction_keeps_a_late_acknowledgement_under_last_writer_wins() {
+    let cluster = "nodes=2 n=1 r=1 w=1 versioning='last-writer-wins'";
+    let scenario = world(cluster, "put k@0,put k@1|put k@0", "[past]\nwrites = ['v1 on 0']");
+    assert!(compare(&scenario, usize::MAX) > Some(5));
+}
+
 #[test]
 fn the_abstraction_misses_no_observation_of_a_random_scenario() {
     let (wanted, most) = if is_whole() { (300, 30_000) } else { (15, 4_000) };
