@@ -127,11 +127,13 @@ impl Copy {
         let mut runner = Command::new(self.0.join("target/release/examples/runner"));
         let output = runner.arg(scenario).env("DYNAMO_MISTAKE", mistake.to_string()).output();
         let said = String::from_utf8(output.expect("it was built").stdout).expect("text");
-        let (verdicts, _) = said.split_once("\nbounds: ").expect("the check ends");
-        let coarse =
-            String::from_iter(said.split_inclusive('\n').filter(|it| it.starts_with("coarse: ")));
-        println!("mistake {mistake}: {verdicts}\n{coarse}");
-        (verdicts.into(), coarse)
+        let lines_of = |prefix| {
+            String::from_iter(said.split_inclusive('\n').filter(|line| line.starts_with(prefix)))
+        };
+        let (verdicts, coarse) = (lines_of("verdict: "), lines_of("coarse: "));
+        assert!(!verdicts.is_empty(), "the check of {scenario:?} has not ended: {said}");
+        println!("mistake {mistake}: {verdicts}{coarse}");
+        (verdicts, coarse)
     }
 
     /// Checks a correct application with the planted bug `mistake`, and returns the report.
@@ -214,19 +216,28 @@ impl Copy {
     /// unreduced searches. Returns the first failure, if any.
     pub(crate) fn reductions(&self, mistake: usize) -> Option<String> {
         // The fastest tests come first.
-        ["coarse", "stories", "abstraction", "packed", "symmetry", "verdicts", "messages"]
-            .into_iter()
-            .find_map(|tests| {
-                let mut cargo = self.cargo();
-                run(
-                    cargo.args(REDUCTION_TESTS).args([
-                        "--",
-                        "--include-ignored",
-                        &format!("reductions::{tests}"),
-                    ]),
-                    mistake,
-                )
-            })
+        [
+            "coarse",
+            "stories",
+            "outcomes",
+            "abstraction",
+            "packed",
+            "symmetry",
+            "verdicts",
+            "messages",
+        ]
+        .into_iter()
+        .find_map(|tests| {
+            let mut cargo = self.cargo();
+            run(
+                cargo.args(REDUCTION_TESTS).args([
+                    "--",
+                    "--include-ignored",
+                    &format!("reductions::{tests}"),
+                ]),
+                mistake,
+            )
+        })
     }
 
     /// Enables the planted bug `mistake`, and runs the tests of how the checker derives its

@@ -158,6 +158,9 @@ fn wrong(report: &Report) -> Vec<String> {
 
 /// Prints the verdicts, the setup, and the counterexamples of unexpected verdicts.
 fn tell(report: &Report) {
+    for conclusion in report.properties() {
+        println!("verdict: {}: {}", conclusion.property().unwrap(), conclusion.word());
+    }
     println!("{report}\nno abstraction: {:?}", report.no_abstraction());
     tell_coarse(report);
     println!("{}", text(&Trace::new(&report.model, None, &[])));

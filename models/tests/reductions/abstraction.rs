@@ -109,6 +109,12 @@ fn the_abstraction_misses_no_observation() {
         ("nodes=2 n=1 r=1 w=1", "get k@1,put k@1,put k@0,get k@1", "timeouts=1 disk-losses=1"),
         (sloppy, "put k@0,get k@0", "crashes=1"),
         (sloppy, "put k@0,get k@2", "partitions=1"),
+        // A hint that the partition holds up reaches its fallback after the get has asked that node.
+        (
+            "nodes=3 n=2 r=2 w=2 read-repair='off' anti-entropy='off'",
+            "put k@0,get k@1",
+            "partitions=1",
+        ),
         (sloppy, "put k@0,get k@0", "timeouts=1 duplicates=1"),
         (sloppy, "put k@0", "drops=1 disk-losses=1"),
         (sloppy, "put k@0,get k@1", "full-disks=1"),

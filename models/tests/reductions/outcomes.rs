@@ -189,7 +189,7 @@ fn the_abstraction_keeps_after() {
     assert!(by_abstraction > 0);
 }
 
-/// Tests the argument in `abstraction/clients.rs`, and that for messages which outlive a timeout.
+/// Tests the argument about late puts in `abstraction/clients.rs`.
 #[test]
 fn the_abstraction_has_each_outcome_with_late_puts_and_late_messages() {
     let cluster = "nodes = 2, n = 2, r = 1, w = 2, quorum = 'strict', anti-entropy = 'off', read-repair = 'off'";

@@ -203,9 +203,14 @@ fn the_minimal_sets_of_faults_do_not_differ() {
 /// `holds`.
 #[test]
 fn a_core_that_breaks_a_premise_gets_no_verdict_from_the_abstraction() {
+    // With D2 and G3, a node sends nothing wrong. Only its new state shows the bug.
+    let expected = ["A14", "B11", "D2", "D4", "G3"];
     let mut refused = BTreeSet::new();
     for exhibit in museum::short() {
-        let name = exhibit.bug;
+        let name = exhibit.bug.to_string();
+        if !is_thorough() && !expected.contains(&name.as_str()) {
+            continue;
+        }
         let scenario =
             Scenario { expect: vec![(Property::NoFalseFailure, None)], ..exhibit.broken };
         let [model, _] = passes(&scenario);
@@ -223,11 +228,8 @@ fn a_core_that_breaks_a_premise_gets_no_verdict_from_the_abstraction() {
             assert_ne!(decision.method(Property::NoFalseFailure), Some(Method::Abstraction));
             refused.insert(name);
         }
-        if refused.len() == 2 && !is_thorough() {
-            break;
-        }
     }
-    assert!(refused.len() >= 2, "{refused:?}");
+    assert!(expected.iter().all(|name| refused.contains(*name)), "{refused:?}");
 }
 
 #[test]
