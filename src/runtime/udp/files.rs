@@ -1,10 +1,11 @@
 //! The files of a node's log.
 
-use dynamo_server::storage::files::{Files, PIECE_BYTES};
+use dynamo_server::storage::files::{Files, pieces};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::hash::{BuildHasher as _, RandomState};
 use std::io::{Error, Result};
+use std::ops::Range;
 use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
@@ -61,20 +62,19 @@ impl LogFiles {
         let Some((&last, file)) = self.open.last_key_value() else { return Ok(true) };
         let (old, new) = (path(&self.folder, last), self.folder.join("renewed"));
         let length = file.metadata()?.len() as usize;
-        let read = |at: usize| {
-            let (bytes, is_whole) =
-                self.read_what_is_readable(last, at..length.min(at + PIECE_BYTES));
+        let read = |piece: Range<usize>| {
+            let (bytes, is_whole) = self.read_what_is_readable(last, piece);
             is_whole.then_some(bytes)
         };
         // Keep only hashes of the first read, so that a start needs no memory for the whole file.
-        let (hasher, starts) = (RandomState::new(), (0..length).step_by(PIECE_BYTES));
-        let hashes = starts.clone().map(|at| Some(hasher.hash_one(read(at)?)));
+        let hasher = RandomState::new();
+        let hashes = pieces(0..length).map(|piece| Some(hasher.hash_one(read(piece)?)));
         let Some(hashes) = hashes.collect::<Option<Vec<_>>>() else { return Ok(false) };
         let copy_to = |target: &File| -> Result<bool> {
-            for (at, hash) in starts.clone().zip(&hashes) {
-                match read(at) {
+            for (piece, hash) in pieces(0..length).zip(&hashes) {
+                match read(piece.clone()) {
                     Some(bytes) if hasher.hash_one(&bytes) == *hash => {
-                        target.write_all_at(&bytes, at as u64)?;
+                        target.write_all_at(&bytes, piece.start as u64)?;
                     }
                     _ => return Ok(false),
                 }

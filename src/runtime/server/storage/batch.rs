@@ -12,6 +12,8 @@
 //! follow the last entry of a batch.
 
 pub(super) const HEAD_BYTES: usize = 44;
+/// The offset of the checksum in a header.
+pub(super) const CHECKSUM_AT: usize = 8;
 /// The checksum covers a batch from this offset on.
 pub(super) const CHECKED_FROM: usize = 12;
 const MAGIC: [u8; 4] = *b"dlog";
@@ -99,7 +101,7 @@ pub(super) fn is_of_store(head: &[u8], life: Generation) -> bool {
 
 /// Returns the checksum that is stored in the batch header `head`.
 pub(super) fn checksum_of(head: &[u8]) -> u32 {
-    u32_at(head, 8)
+    u32_at(head, CHECKSUM_AT)
 }
 
 /// Returns the commit that is stored in the batch header `head`. Does not verify the checksum.
@@ -117,7 +119,7 @@ pub(super) fn finish(batch: &mut [u8], commit: Commit, oldest: u64) {
     let numbers = [commit.life.0, commit.number, commit.durable, oldest].map(u64::to_le_bytes);
     batch[12..HEAD_BYTES].copy_from_slice(numbers.as_flattened());
     let checksum = crc32fast::hash(&batch[CHECKED_FROM..]);
-    batch[8..12].copy_from_slice(&checksum.to_le_bytes());
+    batch[CHECKSUM_AT..CHECKED_FROM].copy_from_slice(&checksum.to_le_bytes());
 }
 
 /// Builds a batch of `entries`, padded to `length` bytes. `length` must be at least [`HEAD_BYTES`]
@@ -144,14 +146,20 @@ pub(super) fn entries(all: &[u8]) -> impl Iterator<Item = Entry<'_>> {
     let mut at = 0;
     std::iter::from_fn(move || {
         let (head, rest) = all.get(at..)?.split_first_chunk::<ENTRY_BYTES>()?;
-        let name = usize::from(u16::from_le_bytes([head[0], head[1]]));
-        let content = u32_at(head, 2);
-        let length = if content == REMOVED { 0 } else { content as usize };
+        let (name, content) = lengths_of_entry(head);
+        let length = content.unwrap_or(0);
         let (name, rest) = rest.split_at_checked(name)?;
-        let entry = (at, name, (content != REMOVED).then_some(rest.get(..length)?));
+        let entry = (at, name, content.is_some().then_some(rest.get(..length)?));
         at += ENTRY_BYTES + name.len() + length;
         Some(entry)
     })
+}
+
+/// Returns the lengths of the name and the content of the entry whose header is `head`. An entry
+/// that removes its record has no content.
+pub(super) fn lengths_of_entry(head: &[u8]) -> (usize, Option<usize>) {
+    let (name, content) = (u16::from_le_bytes([head[0], head[1]]), u32_at(head, 2));
+    (name.into(), (content != REMOVED).then_some(content as usize))
 }
 
 fn u32_at(bytes: &[u8], at: usize) -> u32 {

@@ -10,6 +10,12 @@ pub(super) const PAGE_BYTES: usize = 4096;
 /// A start reads the files in pieces of this size, so that it needs little memory.
 pub const PIECE_BYTES: usize = if cfg!(test) { PAGE_BYTES } else { 1 << 20 };
 
+/// Splits `range` into consecutive ranges of at most [`PIECE_BYTES`].
+pub fn pieces(range: Range<usize>) -> impl DoubleEndedIterator<Item = Range<usize>> {
+    let end = range.end;
+    range.step_by(PIECE_BYTES).map(move |at| at..end.min(at + PIECE_BYTES))
+}
+
 /// A set of numbered files. A log appends only to the file with the highest number.
 pub trait Files {
     /// Returns the number and the length of each file.

@@ -5,9 +5,10 @@
 //! or changed. If the repair is interrupted, the next start finds the remaining damage. A power cut
 //! can tear a batch that is being rewritten, so the node first saves that batch's bytes.
 
-use super::batch::{self, Commit, Generation, HEAD_BYTES};
-use super::files::{Files, PIECE_BYTES};
-use super::reader::pieces;
+use super::batch::{self, Batch, Commit, Generation, HEAD_BYTES};
+use super::files::{Files, PIECE_BYTES, pieces};
+use super::reader::unreliable;
+use super::salvage::Damage;
 use super::{FILE_BYTES, Log};
 use dynamo_protocol::store::RecordKey;
 use std::io;
@@ -51,28 +52,78 @@ pub(super) struct Patch {
 /// than the node's free memory.
 #[derive(Clone, Debug)]
 enum Content {
-    /// These bytes, and then zeros to the end of the range.
-    Bytes(Vec<u8>),
+    Zeros,
+    /// The batch that the range holds, without its unreadable entries.
+    Rewrite(Rewrite),
     /// One empty batch for each commit in `numbers`.
-    Fillers { numbers: Range<u64>, life: Generation, oldest: u64 },
+    Fillers {
+        numbers: Range<u64>,
+        life: Generation,
+        oldest: u64,
+    },
+}
+
+/// Says how to build an intact batch from the bytes of a damaged one.
+#[derive(Clone, Debug)]
+struct Rewrite {
+    commit: Commit,
+    oldest: u64,
+    damage: Damage,
+    /// The readable entries, as ranges that count from the end of the header.
+    kept: Vec<Range<usize>>,
+    /// The checksum of the new batch, computed from the bytes that recovery has verified. The repair
+    /// reads these bytes again, and must not give a valid checksum to the result of a faulty read.
+    checksum: u32,
+}
+
+impl Rewrite {
+    /// Builds the new batch from the `entries` of the old one. Both have the same length.
+    fn batch(&self, entries: &[u8]) -> Vec<u8> {
+        let mut readable = Vec::new();
+        for range in &self.kept {
+            readable.extend_from_slice(&entries[range.clone()]);
+        }
+        batch::padded(&readable, HEAD_BYTES + entries.len(), self.commit, self.oldest)
+    }
 }
 
 impl Patch {
-    /// A patch that writes `bytes`, and then zeros to the end of `range`.
-    pub(super) fn new(file: u64, range: Range<usize>, bytes: &[u8]) -> Patch {
-        let without_zeros = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
-        Patch { file, range, content: Content::Bytes(bytes[..without_zeros].to_vec()) }
+    pub(super) fn zeros(file: u64, range: Range<usize>) -> Patch {
+        Patch { file, range, content: Content::Zeros }
+    }
+
+    /// A patch that writes `batch` again at the offset `begins` of `file`, with only the entries in
+    /// the ranges `kept`.
+    pub(super) fn rewrite(
+        (file, begins): (u64, usize),
+        batch: &Batch<'_>,
+        damage: Damage,
+        kept: Vec<Range<usize>>,
+    ) -> Patch {
+        let (commit, oldest) = (batch.commit, batch.oldest);
+        let mut rewrite = Rewrite { commit, oldest, damage, kept, checksum: 0 };
+        rewrite.checksum = batch::checksum_of(&rewrite.batch(batch.entries));
+        Patch { file, range: begins..begins + batch.length(), content: Content::Rewrite(rewrite) }
     }
 
     fn write_to(self, files: &mut impl Files) -> io::Result<()> {
         let Patch { file, range, content } = self;
         match content {
-            Content::Bytes(bytes) => {
-                let mut rest = bytes.into_iter().chain(std::iter::repeat(0));
+            Content::Zeros => {
                 for piece in pieces(range) {
-                    let written = Vec::from_iter(rest.by_ref().take(piece.len()));
-                    files.write(file, piece.start as u64, &written)?;
+                    files.write(file, piece.start as u64, &vec![0; piece.len()])?;
                 }
+            }
+            Content::Rewrite(rewrite) => {
+                let mut old = files.read(file, range.start as u64, range.len())?;
+                if let Damage::Bit(bit) = rewrite.damage {
+                    old[bit / 8] ^= 1 << (bit % 8);
+                }
+                let new = rewrite.batch(&old[HEAD_BYTES..]);
+                if batch::checksum_of(&new) != rewrite.checksum {
+                    return Err(unreliable(file));
+                }
+                files.write(file, range.start as u64, &new)?;
             }
             Content::Fillers { numbers, life, oldest } => {
                 let (mut at, mut pending) = (range.start, Vec::new());

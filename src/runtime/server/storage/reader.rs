@@ -2,8 +2,9 @@
 //! or one batch if that is longer. So it reads some bytes again, and a faulty disk can then return
 //! other bytes than before.
 
-use super::batch::{self, Batch, CHECKED_FROM, Generation, HEAD_BYTES, Head};
-use super::files::{Files, PAGE_BYTES, PIECE_BYTES, read_pages};
+use super::batch::{self, Batch, CHECKED_FROM, Commit, Generation, HEAD_BYTES, Head};
+use super::files::{Files, PAGE_BYTES, PIECE_BYTES, pieces, read_pages};
+use super::records::CHECKSUM_BYTES;
 use std::io;
 use std::ops::Range;
 
@@ -18,6 +19,18 @@ pub(super) struct Reader<'a, F> {
     /// The error of the latest read that met an unreadable page.
     error: Option<io::Error>,
     has_readable_page: bool,
+}
+
+/// The place of an intact batch in its file, and its commit.
+pub(super) struct Found {
+    pub(super) bytes: Range<usize>,
+    pub(super) commit: Commit,
+}
+
+impl Found {
+    fn new(at: usize, batch: &Batch<'_>) -> Found {
+        Found { bytes: at..at + batch.length(), commit: batch.commit }
+    }
 }
 
 impl<'a, F: Files> Reader<'a, F> {
@@ -75,10 +88,26 @@ impl<'a, F: Files> Reader<'a, F> {
     /// Computes the checksum of the batch that fills `range`.
     pub(super) fn checksum(&mut self, range: Range<usize>) -> u32 {
         let mut hasher = crc32fast::Hasher::new();
-        for piece in pieces(range.start + CHECKED_FROM..range.end) {
+        self.hash(range.start + CHECKED_FROM..range.end, &mut hasher);
+        hasher.finalize()
+    }
+
+    /// Whether the record with this `name` and `content` has the right checksum.
+    pub(super) fn is_intact_record(&mut self, name: Range<usize>, content: Range<usize>) -> bool {
+        if content.len() < CHECKSUM_BYTES {
+            return false;
+        }
+        let (mut hasher, checked) = (crc32fast::Hasher::new(), content.start + CHECKSUM_BYTES);
+        self.hash(name, &mut hasher);
+        let stored = self.bytes(content.start..checked).to_vec();
+        self.hash(checked..content.end, &mut hasher);
+        stored == hasher.finalize().to_le_bytes()
+    }
+
+    fn hash(&mut self, range: Range<usize>, hasher: &mut crc32fast::Hasher) {
+        for piece in pieces(range) {
             hasher.update(self.bytes(piece));
         }
-        hasher.finalize()
     }
 
     /// Returns the batch at offset `at`, or `None` if it is damaged or incomplete.
@@ -92,13 +121,13 @@ impl<'a, F: Files> Reader<'a, F> {
         Batch::parse(self.bytes(at..end))
     }
 
-    /// Returns the offset of the first intact batch at or after `from`.
+    /// Returns the first intact batch at or after `from`.
     ///
     /// After damaged bytes, only a batch of the same store as `life` counts. A client's value cannot
     /// be mistaken for such a batch, because clients do not know the store's random id.
-    pub(super) fn find_batch(&mut self, from: usize, life: Generation) -> Option<usize> {
-        if self.batch(from).is_some() {
-            return Some(from);
+    pub(super) fn find_batch(&mut self, from: usize, life: Generation) -> Option<Found> {
+        if let Some(batch) = self.batch(from) {
+            return Some(Found::new(from, &batch));
         }
         let mut at = from + 1;
         while at + HEAD_BYTES <= self.length {
@@ -109,8 +138,8 @@ impl<'a, F: Files> Reader<'a, F> {
             match bytes.windows(HEAD_BYTES).position(|head| batch::is_of_store(head, life)) {
                 Some(skipped) => {
                     at += skipped;
-                    if self.batch(at).is_some() {
-                        return Some(at);
+                    if let Some(batch) = self.batch(at) {
+                        return Some(Found::new(at, &batch));
                     }
                     at += 1;
                 }
@@ -131,8 +160,8 @@ impl<'a, F: Files> Reader<'a, F> {
     }
 }
 
-/// Splits `range` into consecutive ranges of at most [`PIECE_BYTES`].
-pub(super) fn pieces(range: Range<usize>) -> impl DoubleEndedIterator<Item = Range<usize>> {
-    let end = range.end;
-    range.step_by(PIECE_BYTES).map(move |at| at..end.min(at + PIECE_BYTES))
+/// Returns the error for two reads of `file` that have returned different bytes.
+pub(super) fn unreliable(file: u64) -> io::Error {
+    let what = format!("two reads of log file {file} differ; check the disk, and start again");
+    io::Error::new(io::ErrorKind::InvalidData, what)
 }

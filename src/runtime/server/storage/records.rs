@@ -28,7 +28,7 @@ use dynamo_protocol::ring::RangeId;
 use dynamo_protocol::store::{Record, RecordKey};
 use dynamo_protocol::versions::Versioning;
 
-const CHECKSUM_BYTES: usize = 4;
+pub(super) const CHECKSUM_BYTES: usize = 4;
 
 pub(crate) const OBJECT_TAG: u8 = 3;
 /// The first byte of the name of the record that lists a tombstone.

@@ -17,7 +17,7 @@ use super::clean::Cleaner;
 use super::files::Files;
 use super::index::Name;
 use super::patch::Patch;
-use super::reader::Reader;
+use super::reader::{Found, Reader};
 use super::survey::{Survey, Synced};
 use super::{Failure, Log, SINGLES};
 use dynamo_protocol::store::{Record, RecordKey};
@@ -126,7 +126,7 @@ impl<F: Files> Log<F> {
             log.begin_file(1)?;
         }
         if tail_bytes > 0 && has_gap {
-            log.gaps.rewrites.push(Patch::new(log.current, end..end + tail_bytes, &[]));
+            log.gaps.rewrites.push(Patch::zeros(log.current, end..end + tail_bytes));
         } else if tail_bytes > 0 {
             log.files.cut(log.current, log.end)?;
         }
@@ -163,11 +163,8 @@ fn durable_in<F: Files>(
     if let Some(earlier) = earlier {
         (life, durable) = (earlier.0, durable.max(earlier.1));
     }
-    while let Some(begins) = file.find_batch(at, life)
-        && let Some(batch) = file.batch(begins)
-    {
-        (life, durable) = (batch.commit.life, durable.max(batch.commit.durable));
-        at = begins + batch.length();
+    while let Some(Found { bytes, commit }) = file.find_batch(at, life) {
+        (life, durable, at) = (commit.life, durable.max(commit.durable), bytes.end);
     }
     durable
 }

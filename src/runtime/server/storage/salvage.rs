@@ -7,8 +7,10 @@
 //! Recovery does not search the remaining bytes for records, because a client's value can look like
 //! a record.
 
-use super::batch::{self, Batch, CHECKED_FROM, Commit, Generation, HEAD_BYTES, Head};
-use super::files::Files;
+use super::batch::{
+    self, Batch, CHECKED_FROM, CHECKSUM_AT, Commit, ENTRY_BYTES, Generation, HEAD_BYTES, Head,
+};
+use super::files::{Files, PIECE_BYTES};
 use super::reader::Reader;
 use std::ops::Range;
 
@@ -19,7 +21,7 @@ const POLYNOMIAL: u32 = 0xedb8_8320;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Damage {
     None,
-    /// One bit has flipped, in the byte at this offset from the start of the batch.
+    /// The bit with this index has flipped, counted from the start of the batch.
     Bit(usize),
     Unknown,
 }
@@ -61,7 +63,12 @@ impl Salvaged {
         // If the intact batch after the damage has the next commit number, all damaged bytes belong
         // to this batch. Ignore the length in its header then, which may be damaged too.
         let is_alone = after.is_some_and(|after| claimed.number.wrapping_add(1) == after.number);
-        let end = if is_alone { damaged.end } else { damaged.end.min(damaged.start + length) };
+        let mut end = if is_alone { damaged.end } else { damaged.end.min(damaged.start + length) };
+        // A damaged header can claim any length, and the batch is read into memory whole. So a long
+        // batch is believed only as far as intact records confirm its length.
+        if !is_alone && end - damaged.start > PIECE_BYTES {
+            end = end_of_last_record(file, damaged.start + HEAD_BYTES..end);
+        }
         // The other fields of the header cannot be verified. So take the generation and the oldest
         // file from the previous commit. Set `durable` to 0, which claims nothing about synced
         // commits.
@@ -81,13 +88,12 @@ impl Salvaged {
             let length = batch::length_of(head).filter(|length| *length <= damaged.len())?;
             Some(damaged.start..damaged.start + length)
         };
-        // The checksum does not cover the magic, the length or itself, so try each bit of these
-        // fields.
-        for bit in 0..8 * CHECKED_FROM {
+        // The checksum does not cover the magic and the length, so try each bit of these fields.
+        for bit in 0..8 * CHECKSUM_AT {
             let mut restored = head;
             restored[bit / 8] ^= 1 << (bit % 8);
             if let Some(range) = range_of(&restored)
-                && file.checksum(range.clone()) == batch::checksum_of(&restored)
+                && file.checksum(range.clone()) == batch::checksum_of(&head)
             {
                 return Salvaged::with_bit_flipped(file.bytes(range), bit);
             }
@@ -103,7 +109,7 @@ impl Salvaged {
         bytes[bit / 8] ^= 1 << (bit % 8);
         let Batch { commit, oldest, .. } = Batch::parse(&bytes)?;
         bytes.drain(..HEAD_BYTES);
-        Some(Salvaged { commit, oldest, entries: bytes, damage: Damage::Bit(bit / 8) })
+        Some(Salvaged { commit, oldest, entries: bytes, damage: Damage::Bit(bit) })
     }
 
     pub(super) fn batch(&self) -> Batch<'_> {
@@ -111,10 +117,33 @@ impl Salvaged {
     }
 }
 
-/// Returns the index of the single bit whose flip would change the checksum of a batch of `length`
-/// bytes by `difference`, if there is one. This can be computed, because a flipped bit changes a
-/// CRC by a value that depends only on the bit's distance from the end.
+/// Follows the lengths of the `entries` of a damaged batch, and returns the offset at which the last
+/// intact record ends. Returns the start of `entries` if no record is intact.
+fn end_of_last_record<F: Files>(file: &mut Reader<'_, F>, entries: Range<usize>) -> usize {
+    let (mut at, mut end) = (entries.start, entries.start);
+    while at + ENTRY_BYTES <= entries.end {
+        let (name_bytes, content_bytes) = batch::lengths_of_entry(file.bytes(at..at + ENTRY_BYTES));
+        let name = at + ENTRY_BYTES..at + ENTRY_BYTES + name_bytes;
+        let content = name.end..name.end + content_bytes.unwrap_or(0);
+        at = content.end;
+        if name.is_empty() || at > entries.end {
+            break;
+        }
+        if file.is_intact_record(name, content) {
+            end = at;
+        }
+    }
+    end
+}
+
+/// Returns the index of the single bit whose flip makes the stored and the computed checksum of a
+/// batch of `length` bytes differ by `difference`, if there is one. This can be computed, because a
+/// flipped bit changes a CRC by a value that depends only on the bit's distance from the end.
 fn flipped_bit(difference: u32, length: usize) -> Option<usize> {
+    // The bit may be one of the stored checksum.
+    if difference.is_power_of_two() {
+        return Some(8 * CHECKSUM_AT + difference.trailing_zeros() as usize);
+    }
     let mut change = 1;
     for bit in (8 * CHECKED_FROM..8 * length).rev() {
         change = if change & 1 == 1 { (change >> 1) ^ POLYNOMIAL } else { change >> 1 };

@@ -6,7 +6,7 @@ use super::batch::{self, Batch, Commit, ENTRY_BYTES, Generation, HEAD_BYTES};
 use super::files::Files;
 use super::index::{Index, Name};
 use super::patch::{Gap, Gaps, Patch};
-use super::reader::Reader;
+use super::reader::{Reader, unreliable};
 use super::records::{Unread, decode_key, read_record};
 use super::salvage::{Damage, Salvaged};
 use dynamo_protocol::versions::Versioning;
@@ -68,16 +68,12 @@ impl Survey {
         durable: u64,
     ) -> io::Result<usize> {
         let number = file.number;
-        let unreliable = || {
-            let what =
-                format!("two reads of log file {number} differ; check the disk, and start again");
-            io::Error::new(io::ErrorKind::InvalidData, what)
-        };
         loop {
-            let next = file.find_batch(at, self.life).unwrap_or(file.length);
-            let after = file.batch(next).map(|batch| batch.commit);
+            let found = file.find_batch(at, self.life);
+            let next = found.as_ref().map_or(file.length, |found| found.bytes.start);
+            let after = found.map(|found| found.commit);
             if next > at && file.batch(at).is_some() {
-                return Err(unreliable());
+                return Err(unreliable(number));
             }
             let salvaged =
                 Salvaged::read(file, at..next, (self.last, after), self.life, self.oldest);
@@ -86,7 +82,7 @@ impl Survey {
                     (at, salvaged.batch(), salvaged.damage)
                 }
                 _ if next == file.length => return Ok(at),
-                _ => (next, file.batch(next).ok_or_else(unreliable)?, Damage::None),
+                _ => (next, file.batch(next).ok_or_else(|| unreliable(number))?, Damage::None),
             };
             let before = self.last.map(|last| last.number);
             if !self.takes(&batch, begins > at, durable) {
@@ -144,7 +140,7 @@ impl Survey {
                 continue;
             }
             let record = HEAD_BYTES + at + ENTRY_BYTES..HEAD_BYTES + end;
-            let is_hit = matches!(damage, Damage::Bit(byte) if record.contains(&byte));
+            let is_hit = matches!(damage, Damage::Bit(bit) if record.contains(&(bit / 8)));
             let read = match content {
                 Some(_) if is_hit => Err(Unread::Damaged),
                 Some(content) => read_record(name, content, self.versioning).map(drop),
@@ -169,13 +165,12 @@ impl Survey {
             return;
         }
         self.has_gap = true;
-        let (mut readable, mut from) = (Vec::new(), 0);
+        let (mut kept, mut from) = (Vec::new(), 0);
         for entry in damaged {
-            readable.extend_from_slice(&batch.entries[from..entry.start]);
+            kept.push(from..entry.start);
             from = entry.end;
         }
-        readable.extend_from_slice(&batch.entries[from..end]);
-        let bytes = batch::padded(&readable, batch.length(), batch.commit, batch.oldest);
-        self.gaps.rewrites.push(Patch::new(file, begins..begins + bytes.len(), &bytes));
+        kept.push(from..end);
+        self.gaps.rewrites.push(Patch::rewrite((file, begins), batch, damage, kept));
     }
 }

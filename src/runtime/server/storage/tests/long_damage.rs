@@ -4,6 +4,7 @@ use super::{Disk, GENERATION, PAGE_BYTES, Records, all};
 use crate::storage::Log;
 use crate::storage::files::PIECE_BYTES;
 use crate::storage::reader::Reader;
+use crate::storage::survey::Survey;
 use dynamo_protocol::ids::ClientId;
 use dynamo_protocol::store::{Record, RecordKey};
 use std::ops::Range;
@@ -75,6 +76,18 @@ fn a_header_that_claims_a_long_batch_is_not_believed() {
 }
 
 #[test]
+fn a_garbled_length_before_long_damage_is_not_believed() {
+    for filler in [0, 0xa5, 0xff] {
+        for file in [1, 2] {
+            recover_from(file, |bytes| {
+                bytes[5..8].fill(0x35);
+                bytes[100..8 * PAGE_BYTES].fill(filler);
+            });
+        }
+    }
+}
+
+#[test]
 fn long_damage_is_repaired_in_pieces() {
     for filler in [0, 0xa5] {
         for file in [1, 2] {
@@ -96,7 +109,8 @@ fn a_header_is_found_at_each_offset_of_a_piece() {
         let bytes = [vec![0xa5; at], batch.clone()].concat();
         let length = bytes.len();
         disk.0.borrow_mut().get_mut(&1).unwrap().written = bytes;
-        assert_eq!(Reader::new(&disk, 1, length).find_batch(0, GENERATION), Some(at));
+        let found = Reader::new(&disk, 1, length).find_batch(0, GENERATION).unwrap();
+        assert_eq!(found.bytes, at..length);
     }
 }
 
@@ -137,4 +151,65 @@ fn one_wrong_read_after_long_damage_does_not_end_the_file() {
         }
     }
     assert!(refusals > 0, "no wrong read has met the batch after the damage");
+}
+
+/// Writes a log of three commits. Each adds [`LONG`] records, and is longer than a piece. Also
+/// returns the offset at which each commit ends.
+fn written_in_long_batches() -> (Disk, [usize; 3]) {
+    let disk = Disk::default();
+    let mut log = Log::open(disk.clone(), None).unwrap().log;
+    log.begin_generation(GENERATION);
+    let ends = [0, 1, 2].map(|commit| {
+        for number in commit * LONG..(commit + 1) * LONG {
+            log.put(RecordKey::Session(ClientId(number)), &Record::Session(number));
+        }
+        log.commit(true).unwrap();
+        log.end as usize
+    });
+    assert!(ends[0] > 2 * PIECE_BYTES);
+    (disk, ends)
+}
+
+/// The number of records in a long batch.
+const LONG: u64 = 500;
+
+#[test]
+fn a_long_batch_with_a_garbled_length_keeps_the_records_before_the_damage() {
+    let (disk, ends) = written_in_long_batches();
+    let mut files = disk.0.borrow_mut();
+    let bytes = &mut files.get_mut(&1).unwrap().written;
+    bytes[5..8].fill(0x35);
+    bytes[ends[0] - 1..ends[1] - 1].fill(0xa5);
+    drop(files);
+
+    let opened = Log::open(disk.clone(), Some((GENERATION, 3))).unwrap();
+    let found: Records = opened.log.readable().collect();
+    let intact = (0..LONG - 1).chain(2 * LONG..3 * LONG);
+    assert!(found.keys().cloned().eq(intact.map(|number| RecordKey::Session(ClientId(number)))));
+    assert!(opened.has_gap && opened.log.patch().unwrap());
+    let patched = Log::open(disk, None).unwrap();
+    assert!(!patched.has_gap);
+    assert_eq!(all(&patched.log).unwrap(), found);
+}
+
+#[test]
+fn a_repair_does_not_write_what_a_wrong_read_has_returned() {
+    let (disk, _) = written_in_long_batches();
+    disk.0.borrow_mut().get_mut(&1).unwrap().written[2000] ^= 1;
+    let damaged = disk.0.borrow()[&1].written.clone();
+    let opened = Log::open(disk.clone(), Some((GENERATION, 3))).unwrap();
+    garble(&disk, 1, 1, 3000);
+    let error = opened.log.patch().unwrap_err();
+    assert!(error.to_string().starts_with("two reads of log file 1 differ"), "{error}");
+    assert!(disk.0.borrow()[&1].written == damaged);
+}
+
+#[test]
+fn a_last_batch_that_is_intact_at_the_second_read_does_not_end_the_log() {
+    let (disk, ends) = written_in_long_batches();
+    // The first read fetches the header, and the second begins the checksum.
+    garble(&disk, 1, 2, ends[1] + 100);
+    let mut survey = Survey { life: GENERATION, ..Survey::default() };
+    let error = survey.load_rest(&mut Reader::new(&disk, 1, ends[2]), ends[1], 0).unwrap_err();
+    assert!(error.to_string().starts_with("two reads of log file 1 differ"), "{error}");
 }
