@@ -17,12 +17,12 @@ jobs:
       - uses: actions/checkout@v7
       - run: git config --global --add safe.directory "$PWD"
       - run: rustup target add wasm32-unknown-unknown
-      - run: cargo build --locked --profile production --features page,tls
+      - run: cargo build --locked --release --features page,tls
       - name: Write the page and the archive
         run: |
           mkdir dist
-          target/production/dynamo web --output dist/dynamo.html
-          tar -czf dist/dynamo-x86_64-linux.tar.gz LICENSE-APACHE LICENSE-MIT -C target/production dynamo
+          target/release/dynamo web --output dist/dynamo.html
+          tar -czf dist/dynamo-x86_64-linux.tar.gz LICENSE-APACHE LICENSE-MIT -C target/release dynamo
       - uses: actions/upload-artifact@v7
         with:
           name: dist
