@@ -320,11 +320,16 @@ fn run(program: &mut Command, mistake: usize) -> Option<String> {
             break status;
         }
         if start.elapsed() > TIME_LIMIT {
+            // A test would outlive the `cargo` that has started it.
+            let mut children = Command::new("pkill");
+            children.args(["-KILL", "-P", &child.id().to_string()]).status().expect("pkill runs");
             child.kill().expect("it is a child");
         }
         std::thread::sleep(Duration::from_millis(20));
     };
-    if status.signal() == Some(SIGKILL) {
+    let said = read(output);
+    // If only a test is killed, its `cargo` says so and fails in the usual way.
+    if status.signal() == Some(SIGKILL) || said.contains("(signal: 9, SIGKILL") {
         assert_ne!(mistake, 0, "{program:?} was killed, even without a mistake");
         println!("inconclusive: with mistake {mistake}, {program:?} ran out of time or memory");
         return None;
@@ -332,7 +337,6 @@ fn run(program: &mut Command, mistake: usize) -> Option<String> {
     if status.success() {
         return None;
     }
-    let said = read(output);
     let panic = said.lines().find(|line| line.contains("panicked at"));
     let last = said.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or_default();
     Some(panic.map_or(last, str::trim).to_owned())

@@ -189,21 +189,28 @@ fn the_abstraction_keeps_after() {
     assert!(by_abstraction > 0);
 }
 
+const WITHOUT_REPAIR: &str =
+    "nodes = 2, n = 2, r = 1, w = 2, quorum = 'strict', anti-entropy = 'off', read-repair = 'off'";
+
 /// Tests the argument about late puts in `abstraction/clients.rs`.
 #[test]
-fn the_abstraction_has_each_outcome_with_late_puts_and_late_messages() {
-    let cluster = "nodes = 2, n = 2, r = 1, w = 2, quorum = 'strict', anti-entropy = 'off', read-repair = 'off'";
+fn the_abstraction_has_each_outcome_with_late_puts() {
     let kinds = ["partitions", "one-way-partitions", "crashes", "full-disks", "drops", "timeouts"];
     for kind in kinds {
         let rest = format!("faults.{kind} = 1");
-        let mut scenario = crate::scenario(cluster, "put k@0, get k@0, get k@0", &rest);
+        let mut scenario = crate::scenario(WITHOUT_REPAIR, "put k@0, get k@0, get k@0", &rest);
         let punctual = plain(&scenario).expect("it is small");
         scenario.faults.doubtful_puts_are_late = true;
         let all = plain(&scenario).expect("it is small");
         assert!(all.len() > punctual.len(), "no put is late with {kind}");
         all.iter().for_each(|line| assert_in_abstraction(&scenario, line));
     }
-    let scenario = crate::scenario(cluster, "put k@0, get k@1, get k@1", "faults.partitions = 1");
+}
+
+#[test]
+fn the_abstraction_lets_a_put_that_has_timed_out_appear_at_another_node() {
+    let scenario =
+        crate::scenario(WITHOUT_REPAIR, "put k@0, get k@1, get k@1", "faults.partitions = 1");
     assert_in_abstraction(&scenario, "c0.1 = timed-out, c0.2 = none, c0.3 = v1");
 }
 
