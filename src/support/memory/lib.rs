@@ -4,11 +4,46 @@
 
 use std::fs::read_to_string;
 use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
+use std::sync::{Mutex, OnceLock, PoisonError};
+use std::time::{Duration, Instant};
+
+/// [`taken`] reuses a measurement for this long. A measurement costs as much as exploring several
+/// states, and a small search asks after every few of them.
+const FRESH_FOR: Duration = Duration::from_millis(5);
+
+static LATEST: Latest = Latest(Mutex::new(None));
+
+/// The time and the result of the latest measurement.
+struct Latest(Mutex<Option<(Instant, u64)>>);
+
+impl Latest {
+    /// Returns the latest result if it is still fresh at `now`, and calls `measure` otherwise.
+    fn or_measured(&self, now: Instant, measure: impl FnOnce() -> Option<u64>) -> Option<u64> {
+        let mut latest = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if latest.is_none_or(|(then, _)| now >= then + FRESH_FOR) {
+            *latest = measure().map(|bytes| (now, bytes));
+        }
+        latest.map(|(_, bytes)| bytes)
+    }
+
+    fn forget(&self) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = None;
+    }
+}
+
+/// Returns the resident memory of this process in bytes, as measured within the last few
+/// milliseconds and after the last [`release`].
+pub fn taken() -> Option<u64> {
+    // A page in a browser has neither this figure nor a clock.
+    if cfg!(target_family = "wasm") {
+        return None;
+    }
+    LATEST.or_measured(Instant::now(), resident)
+}
 
 /// Returns the resident memory of this process, in bytes.
 #[cfg(target_os = "macos")]
-pub fn taken() -> Option<u64> {
+fn resident() -> Option<u64> {
     let (mut system, me) = (sysinfo::System::new(), sysinfo::get_current_pid().ok()?);
     let memory = sysinfo::ProcessRefreshKind::nothing().with_memory();
     system.refresh_processes_specifics(sysinfo::ProcessesToUpdate::Some(&[me]), false, memory);
@@ -17,7 +52,7 @@ pub fn taken() -> Option<u64> {
 
 /// Returns the resident memory of this process, in bytes.
 #[cfg(not(target_os = "macos"))]
-pub fn taken() -> Option<u64> {
+fn resident() -> Option<u64> {
     kibibytes(&read_to_string("/proc/self/status").ok()?, "VmRSS:")
 }
 
@@ -37,8 +72,11 @@ impl Memory {
     pub fn of_process(root: &Path) -> Option<Memory> {
         let status = read_to_string(root.join("proc/self/status")).unwrap_or_default();
         let size = |name: &str| kibibytes(&status, name).unwrap_or(0);
-        let used =
-            if cfg!(target_os = "macos") { taken()? } else { size("RssAnon:") + size("VmSwap:") };
+        let used = if cfg!(target_os = "macos") {
+            resident()?
+        } else {
+            size("RssAnon:") + size("VmSwap:")
+        };
         let code_and_stacks = size("VmSize:").saturating_sub(size("VmData:"));
         let [address_space, data] = own_limits(root);
         let for_data = address_space.map(|limit| limit.saturating_sub(code_and_stacks));
@@ -72,6 +110,7 @@ pub fn release() {
     if let Some(release) = RELEASE.get() {
         release();
     }
+    LATEST.forget();
 }
 
 /// Returns how many bytes this process can allocate before the system swaps, throttles or kills it.
@@ -143,4 +182,19 @@ fn value(text: &str, name: &str) -> Option<u64> {
         }
     }
     None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{FRESH_FOR, Instant, Latest, Mutex};
+
+    #[test]
+    fn a_measurement_is_reused_until_it_is_old_or_forgotten() {
+        let (latest, began) = (Latest(Mutex::new(None)), Instant::now());
+        assert_eq!(latest.or_measured(began, || Some(1)), Some(1));
+        assert_eq!(latest.or_measured(began + FRESH_FOR / 2, || Some(2)), Some(1));
+        assert_eq!(latest.or_measured(began + FRESH_FOR, || Some(3)), Some(3));
+        latest.forget();
+        assert_eq!(latest.or_measured(began + FRESH_FOR, || Some(4)), Some(4));
+    }
 }
