@@ -6,6 +6,7 @@ use super::CoreStep;
 use super::horizons::Horizon;
 use super::sides::Side;
 use super::state::{Fact, USUAL_FACTS};
+use super::subject::Subject;
 use super::universe::Universe;
 use crate::ivy::Element;
 use dynamo_protocol::config::Quorum;
@@ -48,15 +49,15 @@ pub(super) fn is_on_disk(name: &RecordKey, node: NodeId, key: &Key) -> bool {
 }
 
 impl<'a> CoreStep<'a> {
-    /// Returns the nodes on whose behalf this step may read or write a copy of `key`. These are the
-    /// node itself (for its replica), and the nodes for which it may hold a hint.
-    pub(super) fn homes(&self, path: &[Layouts], key: &Key) -> BTreeSet<NodeId> {
+    /// Returns the nodes on whose behalf this step may read or write a copy of the key at
+    /// `position`. These are the node itself (for its replica), and the nodes for which it may hold
+    /// a hint.
+    pub(super) fn homes(&self, path: &[Layouts], position: Position) -> BTreeSet<NodeId> {
         let written = self.writes.iter().filter_map(|(name, _)| match name {
             RecordKey::Hint { home, .. } => Some(*home),
             _ => None,
         });
         let mut homes = BTreeSet::from_iter(written.chain([self.node.id()]));
-        let position = Position::of(&key.0);
         for ring in path.iter().flat_map(|it| &it.rings).map(|it| &**it).chain([self.node.ring()]) {
             homes.extend(ring.preference_list_at(position).primaries());
         }
@@ -182,12 +183,12 @@ impl Facts<'_> {
         copy
     }
 
-    pub(super) fn disk(&mut self, side: Side, homes: &BTreeSet<NodeId>) {
+    pub(super) fn disk(&mut self, side: Side, subject: &Subject<'_>) {
         let (step, key, id) = (self.step, self.key, self.step.node.id());
         let me = self.node(id);
         self.facts.reserve(USUAL_FACTS);
-        for &home in homes {
-            let copy = self.known(step.stored(side, home, key).as_ref());
+        for (home, copy) in subject.copies(side) {
+            let copy = self.known(copy);
             let home = self.node(home);
             self.facts.push(Fact::new("stored", &[me, home]).is(copy));
         }

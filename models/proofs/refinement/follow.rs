@@ -6,9 +6,9 @@
 
 use super::CoreStep;
 use super::facts::Facts;
-use super::horizons::Horizons;
 use super::sides::Side;
-use super::state::{ANY, Fact, Followed, State};
+use super::state::{ANY, Fact, Followed, State, Tried};
+use super::subject::Subject;
 use super::universe::{DYNAMO, NOTHING, Universe};
 use super::watcher::weak_level;
 use crate::ivy::Element;
@@ -28,34 +28,28 @@ use std::collections::BTreeSet;
 const OF_VERSIONS: [&str; 4] = ["known", "last", "disk", "forwarding"];
 
 /// Checks that the abstract model allows what `step` does to `key`. The error says why it does not.
-pub(super) fn follow(
-    step: &CoreStep<'_>,
-    path: &[Layouts],
-    key: &Key,
-    horizons: &Horizons,
-) -> Followed {
+pub(super) fn follow(step: &CoreStep<'_>, path: &[Layouts], subject: &Subject<'_>) -> Followed {
+    let Subject { key, horizons, .. } = subject;
     let is_fixed = path.is_empty()
         || path.iter().all(|it| it.is_founding)
             && weak_level(step.settings, step.input, step.memory).is_none();
-    let is_followed = |fact: &Fact| is_fixed || OF_VERSIONS.contains(&fact.name);
-    let owners = step.node.ring().preference_list(key);
+    let owners = subject.owners(step.node.ring());
     // The model's axioms about quorums assume that a key has N distinct owners.
-    if BTreeSet::from_iter(owners.primaries()).len()
+    if BTreeSet::from_iter(owners).len()
         != usize::from(step.node.ring().replication(step.settings).n)
     {
         return Err("its owners are not N distinct nodes".into());
     }
-    let mut state = State::new(&DYNAMO, Universe::new(owners.primaries()));
+    let mut state = State::new(&DYNAMO, Universe::new(owners));
     let (id, me) = (step.node.id(), state.universe.nodes.of(step.node.id()));
     let mut facts = Facts { step, key, universe: &mut state.universe, facts: Vec::new() };
-    let homes = &step.homes(path, key);
-    facts.disk(Side::Before, homes);
+    facts.disk(Side::Before, subject);
     facts.memory(Side::Before);
     facts.horizons(&horizons[0]);
     facts.requests();
     step.received().into_iter().for_each(|(from, message)| facts.message(from, id, message));
     let given = std::mem::take(&mut facts.facts);
-    facts.disk(Side::After, homes);
+    facts.disk(Side::After, subject);
     facts.memory(Side::After);
     facts.horizons(&horizons[1]);
     step.sent().for_each(|(to, message)| facts.message(id, to, message));
@@ -72,31 +66,16 @@ pub(super) fn follow(
         }
     }
     let claims = facts.facts;
-    given.into_iter().filter(is_followed).for_each(|fact| state.learn(fact));
-    state.learn(Fact::new("known", &[NOTHING]));
-    let mut follower = Follower { step, key, me, state, claims };
-    follower.sessions();
-    follower.machine()?;
-    if is_fixed {
-        follower.fix_horizons()?;
-        follower.serve_own_copy();
-    } else {
-        let puts = 0..follower.state.universe.puts.size();
-        puts.for_each(|put| follower.state.learn(Fact::new("sloppy_put", &[put])));
-    }
-    follower.write()?;
-    follower.claims.retain(is_followed);
-    follower.merge_or_release()?;
-    answers.into_iter().try_for_each(|(id, answer)| follower.answer(id, answer))?;
-    follower.claims.retain(is_followed);
-    follower.claims.clone().iter().try_for_each(|claim| follower.establish(claim))?;
-    follower.compare()
+    let mut follower = Follower { step, key, me, is_fixed, state, claims };
+    follower.take_step(given, &answers).map_err(|refusal| follower.state.explain(refusal))
 }
 
 struct Follower<'a> {
     step: &'a CoreStep<'a>,
     key: &'a Key,
     me: Element,
+    /// Whether all facts are compared, and not only those of [`OF_VERSIONS`].
+    is_fixed: bool,
     state: State<Universe>,
     /// The facts that describe the real node's state after the step, and the messages that it sent.
     /// The model's actions must make all these facts true.
@@ -104,6 +83,31 @@ struct Follower<'a> {
 }
 
 impl Follower<'_> {
+    /// Takes the model's actions that lead from the `given` facts to the claims and the `answers`.
+    fn take_step(&mut self, given: Vec<Fact>, answers: &[(RequestId, &Answer)]) -> Tried {
+        let is_fixed = self.is_fixed;
+        let is_followed = |fact: &Fact| is_fixed || OF_VERSIONS.contains(&fact.name);
+        given.into_iter().filter(is_followed).for_each(|fact| self.state.learn(fact));
+        self.state.learn(Fact::new("known", &[NOTHING]));
+        self.sessions();
+        self.machine()?;
+        if is_fixed {
+            self.fix_horizons()?;
+            self.serve_own_copy();
+        } else {
+            for put in 0..self.state.universe.puts.size() {
+                self.state.learn(Fact::new("sloppy_put", &[put]));
+            }
+        }
+        self.write()?;
+        self.claims.retain(is_followed);
+        self.merge_or_release()?;
+        answers.iter().try_for_each(|(id, answer)| self.answer(*id, answer))?;
+        self.claims.retain(is_followed);
+        self.claims.clone().iter().try_for_each(|claim| self.establish(claim))?;
+        self.compare()
+    }
+
     fn claims(&self, name: &'static str) -> Vec<Fact> {
         self.claims.iter().copied().filter(|claim| claim.name == name).collect()
     }
@@ -153,7 +157,7 @@ impl Follower<'_> {
     /// If the step starts the node or gives it a new incarnation, applies the matching action of
     /// the model. For a lost disk, the model's `lose_disk` action is applied when the node starts
     /// again.
-    fn machine(&mut self) -> Followed {
+    fn machine(&mut self) -> Tried {
         let (step, me) = (self.step, self.me);
         let [before, Some(after)] = step.memory.map(|memory| memory.incarnation) else {
             return Ok(());
@@ -189,7 +193,7 @@ impl Follower<'_> {
     /// Applies the model's action `fix_horizon` for each new claim that the key is beyond a
     /// horizon, which means that refill pages may omit the key. The action records that the node
     /// lacks the key, so it must run before the actions that create the key.
-    fn fix_horizons(&mut self) -> Followed {
+    fn fix_horizons(&mut self) -> Tried {
         for claim in self.claims("horizon") {
             if !self.state.has(&claim) {
                 self.state.take("fix_horizon", &claim.arguments[..3])?;
@@ -211,7 +215,7 @@ impl Follower<'_> {
 
     /// Applies the model's `write` action for each new version that the step has stored. A version
     /// is new if a client's put created it, and none of the node's earlier copies contained it.
-    fn write(&mut self) -> Followed {
+    fn write(&mut self) -> Tried {
         let (step, me) = (self.step, self.me);
         let (Input::Client { ambient, .. } | Input::Peer { ambient, .. }) = step.input else {
             return Ok(());
@@ -220,7 +224,9 @@ impl Follower<'_> {
             let Operation::Put { context, value } = operation else { continue };
             let Some((home, copy, dot, written)) = self.new_version(*id) else { continue };
             if written.value != *value {
-                return Err(format!("the put {id} stores another value than its client sent"));
+                return Err(
+                    format!("the put {id} stores another value than its client sent").into()
+                );
             }
             let (node, universe) = (step.node.id(), &mut self.state.universe);
             let (put, context) = (universe.puts.of((me, *id)), universe.context(context.as_ref()));
@@ -250,7 +256,7 @@ impl Follower<'_> {
         })
     }
 
-    fn merge_or_release(&mut self) -> Followed {
+    fn merge_or_release(&mut self) -> Tried {
         for Fact { arguments: [me, home, ..], value: copy, .. } in self.claims("stored") {
             if self.state.get("stored", &[me, home]) == copy {
                 continue;
@@ -270,7 +276,7 @@ impl Follower<'_> {
 
     /// Finds the node's copies that the copy `bound` includes, and returns the result of merging
     /// them.
-    fn all_known_within(&mut self, bound: Element) -> Result<Element, String> {
+    fn all_known_within(&mut self, bound: Element) -> Tried<Element> {
         let mut all = NOTHING;
         for copy in
             Vec::from_iter(self.known().filter(|&it| self.state.holds("includes", &[bound, it])))
@@ -291,7 +297,7 @@ impl Follower<'_> {
 
     /// Checks the answer to a get. The answer's context must describe a merge of copies that the
     /// node has. The answer's values must be exactly the siblings of that merge.
-    fn answer(&mut self, id: RequestId, answer: &Answer) -> Followed {
+    fn answer(&mut self, id: RequestId, answer: &Answer) -> Tried {
         let (context, siblings): (&Context, Vec<Written>) = match answer {
             Answer::Found { context, siblings, .. } => (context, siblings.clone()),
             Answer::NotFound { context, deletes, .. } => {
@@ -303,7 +309,9 @@ impl Follower<'_> {
         let copy = self.all_known_within(bound)?;
         let shown = self.state.universe.object(copy).into_iter().flat_map(Object::siblings);
         if !self.state.holds("includes", &[copy, bound]) || !shown.eq(&siblings) {
-            return Err(format!("the answer to {id} is not a merge of copies that the node has"));
+            return Err(
+                format!("the answer to {id} is not a merge of copies that the node has").into()
+            );
         }
         let get = self.state.universe.gets.of(id);
         self.claims.push(Fact::new("answer", &[get, copy]));
@@ -312,7 +320,7 @@ impl Follower<'_> {
 
     /// Takes the model action that makes `claim` true, if there is such an action. A claim is a
     /// fact about the real node after its step.
-    fn establish(&mut self, claim: &Fact) -> Followed {
+    fn establish(&mut self, claim: &Fact) -> Tried {
         let (me, [a, b, c, d, _]) = (self.me, claim.arguments);
         let coordinates = |put| self.state.get("coordinator", &[put]) == me;
         match claim.name {
@@ -359,7 +367,7 @@ impl Follower<'_> {
         }
     }
 
-    fn fetch_again(&mut self, attempt: Element) -> Followed {
+    fn fetch_again(&mut self, attempt: Element) -> Tried {
         let attempts = &self.state.universe.attempts;
         let (old, new) =
             (attempts.get(self.state.get("refill", &[self.me])), attempts.get(attempt));
@@ -413,13 +421,14 @@ impl Follower<'_> {
 
     /// Checks that the model's state, after the chosen actions, matches the real node's state after
     /// its step.
-    fn compare(&self) -> Followed {
+    fn compare(&self) -> Tried {
         let (step, state) = (self.step, &self.state);
         self.claims.iter().try_for_each(|claim| state.expect(claim))?;
         // Check that the node still remembers which replicas it has asked, and which puts it has
         // accepted. Some guards of the model require such a fact to be false: for example, a put
         // may be accepted only once. A node that forgot the fact could wrongly pass the guard.
-        let forgets = |fact: Fact| Err(format!("the node forgets {}", state.show_fact(&fact)));
+        let forgets =
+            |fact: Fact| Err(format!("the node forgets {}", state.show_fact(&fact)).into());
         for (put, id) in self.own_puts() {
             let is_open = self.claims.contains(&Fact::new("pending", &[put]));
             let nodes = if is_open { state.universe.nodes.size() } else { 0 };
@@ -446,13 +455,11 @@ impl Follower<'_> {
         });
         if let Some(request) = sent.chain(kept).find(|it| step.requests().all(|given| given != *it))
         {
-            return Err(format!(
-                "the node forwards {} otherwise than its client sent it",
-                request.id
-            ));
+            let id = request.id;
+            return Err(format!("the node forwards {id} otherwise than its client sent it").into());
         }
         match state.universe.ambiguous_dot() {
-            Some(dot) => Err(format!("the dot {dot} names two writes")),
+            Some(dot) => Err(format!("the dot {dot} names two writes").into()),
             None => Ok(()),
         }
     }

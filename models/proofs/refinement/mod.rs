@@ -36,6 +36,7 @@ pub(crate) mod reaping;
 mod sides;
 mod sloppy;
 mod state;
+mod subject;
 #[cfg(test)]
 mod tests;
 mod universe;
@@ -53,6 +54,7 @@ use dynamo_protocol::versions::Versioning;
 use horizons::Horizons;
 use sides::Side;
 use std::fmt;
+use subject::Subject;
 
 /// One call of [`Node::handle`].
 pub struct CoreStep<'a> {
@@ -242,9 +244,10 @@ impl CoreStep<'_> {
             key,
         );
         self.keep_valid(&mut horizons[1], Side::After, view, key);
-        follow::follow(self, path, key, &horizons).map_err(|reason| ("dynamo", reason))?;
+        let subject = Subject::new(self, path, key, horizons);
+        follow::follow(self, path, &subject).map_err(|reason| ("dynamo", reason))?;
         if !path.is_empty() {
-            change::follow::follow(self, path, key, &horizons)?;
+            change::follow::follow(self, path, &subject)?;
         }
         let model = if path.is_empty() { "dynamo" } else { "changes" };
         self.count_sloppy_quorums(path, key).map_err(|reason| (model, reason))

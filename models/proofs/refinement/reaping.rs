@@ -7,7 +7,7 @@
 //! as stale. This can only make the model's guards stricter.
 
 use super::sides::Side;
-use super::state::{Domain, Fact, Followed, Meaning, State, Tables};
+use super::state::{Domain, Fact, Followed, Meaning, State, Tables, Tried};
 use super::universe::Sort;
 use super::{CoreStep, Deviation};
 use crate::ivy::Element;
@@ -18,7 +18,7 @@ use dynamo_protocol::inspect::{Vote, votes};
 use dynamo_protocol::membership::Phase;
 use dynamo_protocol::merkle::Hash;
 use dynamo_protocol::message::{Message, Round, SameLayout};
-use dynamo_protocol::ring::Ring;
+use dynamo_protocol::ring::{Position, Ring};
 use dynamo_protocol::store::RecordKey;
 use dynamo_protocol::versions::Object;
 use std::collections::{BTreeMap, BTreeSet};
@@ -89,7 +89,8 @@ impl Reaping<'_> {
                 members.chain(step.node.ring().nodes()).for_each(|it| _ = voters.of(*it));
                 let state = State::new(&REAPING, Voters(voters));
                 let mut attempt = Attempt { of: self, key, hash, state };
-                attempt.follow([before, after], reaped == Some(hash)).map_err(deviation)?;
+                let followed = attempt.follow([before, after], reaped == Some(hash));
+                followed.map_err(|refusal| deviation(attempt.state.explain(refusal)))?;
             }
         }
         Ok(())
@@ -109,7 +110,7 @@ struct Attempt<'a> {
 }
 
 impl Attempt<'_> {
-    fn follow(&mut self, [before, after]: [Option<&Vote>; 2], is_reaped: bool) -> Followed {
+    fn follow(&mut self, [before, after]: [Option<&Vote>; 2], is_reaped: bool) -> Tried {
         let (step, key, hash) = (self.of.step, self.key, Some(self.hash));
         let is_about_it = |it: &(NodeId, &Message)| hash_in(it.1, key) == hash;
         let received = step.received().filter(is_about_it);
@@ -243,7 +244,7 @@ impl Attempt<'_> {
     /// an older version back.
     fn holds_another_version(&self) -> bool {
         let step = self.of.step;
-        let homes = &step.homes(&[], self.key) | self.of.homes;
+        let homes = &step.homes(&[], Position::of(&self.key.0)) | self.of.homes;
         let mut held =
             Vec::from_iter(homes.iter().filter_map(|it| step.stored(Side::After, *it, self.key)));
         for (_, open) in step.node.progress(step.node.pending()).requests {

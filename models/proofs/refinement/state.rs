@@ -8,6 +8,28 @@ use crate::ivy::{Action, Arguments, Element, Model, SortId, Structure, SymbolId}
 /// The result of comparing a step with the model. The error says why the model forbids the step.
 pub(super) type Followed = Result<(), String>;
 
+/// The result of trying actions of the model.
+pub(super) type Tried<T = ()> = Result<T, Refusal>;
+
+/// Why the model does not allow an action or a claim. The check also tries actions that a correct
+/// step does not take, so a refusal becomes text only in [`State::explain`].
+#[derive(Clone)]
+pub(super) enum Refusal {
+    /// The guard with this index forbids the action with these parameters.
+    Guard {
+        action: &'static Action,
+        guard: usize,
+        parameters: Vec<Element>,
+    },
+    Other(String),
+}
+
+impl From<String> for Refusal {
+    fn from(reason: String) -> Refusal {
+        Refusal::Other(reason)
+    }
+}
+
 pub(super) type Meaning<U> = fn(&U, Arguments) -> Element;
 
 /// The finite sets of elements, such as nodes and writes, over which a model is evaluated for one
@@ -130,23 +152,23 @@ impl<U: Domain> State<U> {
 
     /// Checks that the actions that were applied so far have made `claim` true in the model's
     /// state.
-    pub(super) fn expect(&self, claim: &Fact) -> Followed {
+    pub(super) fn expect(&self, claim: &Fact) -> Tried {
         if self.has(claim) {
             return Ok(());
         }
-        Err(format!("no action of the model leads to {}", self.show_fact(claim)))
+        Err(format!("no action of the model leads to {}", self.show_fact(claim)).into())
     }
 
     /// Applies the model's action `name` with the `given` parameters. The error names the guard
     /// that forbids the action. `assume` clauses are not checked: the caller must make sure that
     /// they hold.
-    pub(super) fn take(&mut self, name: &str, given: &[Element]) -> Followed {
+    pub(super) fn take(&mut self, name: &str, given: &[Element]) -> Tried {
         let Tables { model, is_history, .. } = self.tables;
         let action = model.actions.iter().find(|action| action.name == name);
         let action = action.expect("the map uses the model's names");
         let (passed, parameters) = self.best_parameters(action, given.to_vec());
-        if let Some(guard) = action.guards.get(passed) {
-            return Err(self.refusal(action, &guard.claim.name, &parameters));
+        if passed < action.guards.len() {
+            return Err(Refusal::Guard { action, guard: passed, parameters });
         }
         for assignment in action.assignments.iter().filter(|it| !is_history[it.symbol]) {
             for (arguments, value) in model.assigned(self, assignment, &parameters) {
@@ -179,10 +201,16 @@ impl<U: Domain> State<U> {
         best
     }
 
-    /// Builds the error message which says that `guard` forbids `action` with these parameters. It
-    /// includes the guard's rule in plain English, if there is one.
-    fn refusal(&self, action: &Action, guard: &str, parameters: &[Element]) -> String {
-        let named = action.parameters.iter().zip(parameters).map(|(parameter, &element)| {
+    /// Returns the error message for a `refusal` of this state. For a guard, it includes the rule
+    /// in plain English, if there is one.
+    pub(super) fn explain(&self, refusal: Refusal) -> String {
+        let (action, guard, parameters) = match refusal {
+            Refusal::Guard { action, guard, parameters } => {
+                (action, &action.guards[guard].claim.name, parameters)
+            }
+            Refusal::Other(reason) => return reason,
+        };
+        let named = action.parameters.iter().zip(&parameters).map(|(parameter, &element)| {
             let sort = &self.tables.model.sorts[parameter.sort];
             format!("{}: {}", role(&parameter.name, sort), self.universe.show(sort, element))
         });

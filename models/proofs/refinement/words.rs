@@ -3,19 +3,13 @@
 //! Each line of `guards.txt` gives the rule of one guard. The line starts with `ACTION.GUARD`, or
 //! only with `GUARD` if that guard means the same in several actions.
 
-use std::collections::HashMap;
-use std::sync::LazyLock;
-
-/// The lines of `guards.txt`. The refinement check tries many actions that a guard then forbids, so
-/// it looks up rules often, also in correct steps.
-static RULES: LazyLock<HashMap<&str, &str>> = LazyLock::new(|| {
-    include_str!("guards.txt").lines().filter_map(|line| line.split_once(" | ")).collect()
-});
-
 /// Returns the rule that `guard` of `action` enforces, as an English clause that can follow
 /// "because".
 pub(super) fn rule(action: &str, guard: &str) -> Option<&'static str> {
-    let find = |name: &str| RULES.get(name).copied();
+    let find = |name: &str| {
+        let mut lines = include_str!("guards.txt").lines();
+        lines.find_map(|line| line.strip_prefix(name)?.strip_prefix(" | "))
+    };
     find(&format!("{action}.{guard}")).or_else(|| find(guard))
 }
 

@@ -11,7 +11,7 @@ use super::line::ME;
 use super::{says_done, start_alike};
 use crate::ivy::Element;
 use crate::refinement::CoreStep;
-use crate::refinement::state::{Domain, Fact, Followed, Meaning, State, Tables};
+use crate::refinement::state::{Domain, Fact, Followed, Meaning, State, Tables, Tried};
 use crate::refinement::universe::Sort;
 use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::NodeId;
@@ -95,16 +95,17 @@ fn change(
             return Err("the node enters a version that no peer has announced".into());
         }
         let outcome = state.universe.outcome(new);
-        reach(step, &mut state, outcome, theirs.is_some())?;
+        reach(step, &mut state, outcome, theirs.is_some()).map_err(|why| state.explain(why))?;
         state = instance(step, after);
     }
     if new.is_contested() {
-        state.take("contest", &[ME])?;
+        state.take("contest", &[ME]).map_err(|why| state.explain(why))?;
     }
     let position = state.universe.position(new);
     let is_heard = theirs.is_some_and(|it| state.universe.position(it) == position);
-    reach(step, &mut state, position, is_heard)?;
-    state.expect(&Fact::new("contested", &[ME]).is(new.is_contested()))
+    reach(step, &mut state, position, is_heard)
+        .and_then(|()| state.expect(&Fact::new("contested", &[ME]).is(new.is_contested())))
+        .map_err(|why| state.explain(why))
 }
 
 fn instance(step: &CoreStep<'_>, Layouts { membership, down, .. }: &Layouts) -> State<Version> {
@@ -125,7 +126,7 @@ fn reach(
     state: &mut State<Version>,
     [plan, stage]: [Element; 2],
     is_heard: bool,
-) -> Followed {
+) -> Tried {
     let claims = [Fact::new("plan_of", &[ME]).is(plan), Fact::new("stage_of", &[ME]).is(stage)];
     let is_order = matches!(step.input, Input::Operator(Command::Commit(_) | Command::Abort));
     if claims.iter().all(|claim| state.has(claim)) {
@@ -138,7 +139,7 @@ fn reach(
     } else {
         let Version { members, awaited, .. } = &state.universe;
         if 2 * members.intersection(awaited).count() <= members.len() {
-            return Err("a stage ends without a majority of the members".into());
+            return Err("a stage ends without a majority of the members".to_owned().into());
         }
         state.take("gossip", &[ME])?;
         state.take("advance", &[ME, stage, 0])?;

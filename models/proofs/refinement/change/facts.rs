@@ -10,9 +10,9 @@ use super::{says_done, start_alike};
 use crate::ivy::Element;
 use crate::refinement::CoreStep;
 use crate::refinement::facts::key_of;
-use crate::refinement::horizons::Horizons;
 use crate::refinement::sides::Side;
 use crate::refinement::state::{Fact, USUAL_FACTS};
+use crate::refinement::subject::Subject;
 use crate::refinement::universe::Universe;
 use dynamo_protocol::door::{Effect, Input};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
@@ -24,7 +24,6 @@ use dynamo_protocol::quorum::Tally;
 use dynamo_protocol::ring::Replication;
 use dynamo_protocol::store::{Missing, Record, RecordKey};
 use dynamo_protocol::versions::{Dot, Object};
-use std::collections::BTreeSet;
 
 /// Says whether a fact belongs to `changes.ivy`, to `handover.ivy`, or to both.
 #[derive(Clone, Copy, PartialEq)]
@@ -54,8 +53,7 @@ pub(super) struct Facts<'a> {
     step: &'a CoreStep<'a>,
     path: &'a [Layouts],
     key: &'a Key,
-    horizons: &'a Horizons,
-    homes: BTreeSet<NodeId>,
+    subject: &'a Subject<'a>,
     pub(super) line: Line,
     /// The copies and the dots (write identifiers) that occur in the step.
     pub(super) versions: Universe,
@@ -66,21 +64,11 @@ impl<'a> Facts<'a> {
     pub(super) fn new(
         step: &'a CoreStep<'a>,
         path: &'a [Layouts],
-        key: &'a Key,
-        horizons: &'a Horizons,
+        subject: &'a Subject<'a>,
     ) -> Facts<'a> {
-        let line = Line::new(step.node.id(), step.settings, path, key);
-        let homes = step.homes(path, key);
-        Facts {
-            step,
-            path,
-            key,
-            horizons,
-            homes,
-            line,
-            versions: Universe::new(&[]),
-            facts: Vec::new(),
-        }
+        let line = Line::new(step.node.id(), step.settings, path, subject);
+        let (key, versions) = (subject.key, Universe::new(&[]));
+        Facts { step, path, key, subject, line, versions, facts: Vec::new() }
     }
 
     /// Returns the facts that are given at the start of the step: the node's state before the step,
@@ -156,8 +144,8 @@ impl<'a> Facts<'a> {
     fn state(&mut self, side: Side, index: usize) {
         let (step, layouts, view) = (self.step, &self.path[index], self.line.views.0[index]);
         self.facts.reserve(USUAL_FACTS);
-        for &home in &self.homes {
-            let copy = self.versions.copy(step.stored(side, home, self.key).as_ref());
+        for (home, copy) in self.subject.copies(side) {
+            let copy = self.versions.copy(copy);
             let (models, fact) = match self.line.nodes.of(home) {
                 ME => (Both, Fact::new("holds", &[ME])),
                 home => (Handover, Fact::new("hint", &[ME, home])),
@@ -172,7 +160,7 @@ impl<'a> Facts<'a> {
         layouts.finished.iter().for_each(|node| self.done(*node, view));
         self.present(&layouts.membership, view);
         self.refill(side, layouts, view);
-        for horizon in &self.horizons[side as usize] {
+        for horizon in &self.subject.horizons[side as usize] {
             let peer = self.line.nodes.of(horizon.peer);
             let disk = self.line.disks.of(horizon.heading.refill.life);
             self.add(Changes, All, "asked", &[peer, disk, view.id]);

@@ -13,11 +13,10 @@ use super::facts::{Conditional, Facts, Models, Writes};
 use super::line::{CHANGES, HANDOVER, Line, ME, View};
 use crate::ivy::Element;
 use crate::refinement::CoreStep;
-use crate::refinement::horizons::Horizons;
 use crate::refinement::sides::Side;
-use crate::refinement::state::{ANY, Fact, Followed, State};
+use crate::refinement::state::{ANY, Fact, State, Tried};
+use crate::refinement::subject::Subject;
 use dynamo_protocol::door::{Effect, Input, Note, Start};
-use dynamo_protocol::ids::Key;
 use dynamo_protocol::inspect::{Layouts, OpenRequest};
 use dynamo_protocol::message::{Answer, AnyLayout, Message};
 use dynamo_protocol::ring::Replication;
@@ -28,18 +27,18 @@ use std::collections::BTreeSet;
 pub(in crate::refinement) fn follow(
     step: &CoreStep<'_>,
     path: &[Layouts],
-    key: &Key,
-    horizons: &Horizons,
+    subject: &Subject<'_>,
 ) -> Result<(), (&'static str, String)> {
-    if let Some(reason) = step.broken_premise(path, key) {
+    if let Some(reason) = step.broken_premise(path, subject.key) {
         return Err(("changes", reason.into()));
     }
-    let mut facts = Facts::new(step, path, key, horizons);
+    let mut facts = Facts::new(step, path, subject);
     let (given, mut claims) = (facts.given(), facts.claims().map_err(|why| ("changes", why))?);
     let Facts { line, versions, .. } = facts;
     let is_eventful =
         line.has_new_view() || step.loses_disk() || step.accepts() || step.must_doubt(path);
-    if !is_eventful && claims.iter().all(|claim| given.contains(claim)) {
+    let new_claims = Vec::from_iter(claims.iter().copied().filter(|claim| !given.contains(claim)));
+    if !is_eventful && new_claims.is_empty() {
         return Ok(());
     }
     if line
@@ -70,6 +69,9 @@ pub(in crate::refinement) fn follow(
                 Writes::NotIn(copy) => !sees(copy),
                 Writes::Only(it) => dot == Some(it),
             };
+            if !is_eventful && !new_claims.iter().any(|claim| applies(&claim)) {
+                continue;
+            }
             let both = [&given, &claims].map(|all| {
                 let mut facts = Vec::with_capacity(all.len());
                 facts.extend(all.iter().filter(applies).map(|fact| fact.2));
@@ -84,10 +86,11 @@ pub(in crate::refinement) fn follow(
             let mut state = State::new(tables, line.clone());
             given.iter().for_each(|fact| state.learn(*fact));
             let mut follower = Follower { step, path, model, state, view: line.views.0[0] };
-            follower.walk(claims).map_err(|why| match dot {
-                Some(dot) => (name, format!("{why}, for the write {dot}")),
-                None => (name, why),
-            })?;
+            if let Err(refusal) = follower.walk(claims) {
+                let why = follower.state.explain(refusal);
+                let write = dot.map(|dot| format!(", for the write {dot}")).unwrap_or_default();
+                return Err((name, why + &write));
+            }
             followed.push(both);
         }
     }
@@ -147,7 +150,7 @@ struct Follower<'a> {
 }
 
 impl Follower<'_> {
-    fn walk(&mut self, claims: &[Fact]) -> Followed {
+    fn walk(&mut self, claims: &[Fact]) -> Tried {
         if self.step.loses_disk() {
             let life = self.step.incarnation(Side::After).unwrap_or_default();
             let disk = self.state.universe.disks.of(life);
@@ -187,12 +190,12 @@ impl Follower<'_> {
 
     /// Takes `action`, whose parameters differ between the two models. It uses the arguments
     /// `in_changes` for `changes.ivy`, and `in_handover` for `handover.ivy`.
-    fn take(&mut self, action: &str, in_changes: &[Element], in_handover: &[Element]) -> Followed {
+    fn take(&mut self, action: &str, in_changes: &[Element], in_handover: &[Element]) -> Tried {
         self.state
             .take(action, if self.model == Models::Changes { in_changes } else { in_handover })
     }
 
-    fn enter(&mut self, view: View) -> Followed {
+    fn enter(&mut self, view: View) -> Tried {
         if view.id == self.view.id {
             return Ok(());
         }
@@ -214,7 +217,7 @@ impl Follower<'_> {
         }
     }
 
-    fn declare(&mut self, layouts: &Layouts) -> Followed {
+    fn declare(&mut self, layouts: &Layouts) -> Tried {
         let down = &layouts.down & &layouts.membership.down();
         for node in 0..self.state.universe.nodes.size() {
             if down.contains(self.state.universe.nodes.get(node))
@@ -227,7 +230,7 @@ impl Follower<'_> {
     }
 
     /// Takes the actions of this node that can make `claim` true.
-    fn establish(&mut self, claim: &Fact) -> Followed {
+    fn establish(&mut self, claim: &Fact) -> Tried {
         let ([a, b, c, d, _], view) = (claim.arguments, self.view);
         match (claim.name, claim.value != 0) {
             ("holds", true) => self.state.take("store", &[ME]),
@@ -276,14 +279,14 @@ impl Follower<'_> {
         }
     }
 
-    fn fetch(&mut self, owner: Element) -> Followed {
+    fn fetch(&mut self, owner: Element) -> Tried {
         self.take("fetch", &[ME, owner, ANY, self.view.id], &[ME, owner, self.view.id])
     }
 
     /// Takes the actions that make the fact `ready` true, which means that the node's copy counts
     /// for gets in `layout`. The node either already owned the key (`inherit`), or finishes its
     /// refill (`refilled`).
-    fn prepare(&mut self, layout: Element) -> Followed {
+    fn prepare(&mut self, layout: Element) -> Tried {
         if self.state.holds("ready", &[ME, layout])
             || !self.state.universe.is_owner(layout, ME)
             || self.model == Models::Changes
@@ -300,12 +303,12 @@ impl Follower<'_> {
         self.state.take("refilled", &[ME])
     }
 
-    fn serve(&mut self, get: Element, view: Element) -> Followed {
+    fn serve(&mut self, get: Element, view: Element) -> Tried {
         self.prepare(self.view.read()).ok();
         self.state.take("serve", &[get, ME, view])
     }
 
-    fn acknowledge(&mut self) -> Followed {
+    fn acknowledge(&mut self) -> Tried {
         let View { id, from, to, .. } = self.view;
         // If a put starts and ends in this step, the node's memory never records the coordinator's
         // own vote. So try to add that vote here.

@@ -10,8 +10,9 @@
 use super::start_alike;
 use crate::ivy::Element;
 use crate::refinement::state::{Domain, Meaning, Tables};
+use crate::refinement::subject::Subject;
 use crate::refinement::universe::Sort;
-use dynamo_protocol::ids::{Key, NodeId, RequestId};
+use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::inspect::Layouts;
 use dynamo_protocol::membership::{LayoutHash, Phase};
 use dynamo_protocol::ring::{Replication, Ring};
@@ -86,7 +87,12 @@ impl View {
 }
 
 impl Line {
-    pub(super) fn new(me: NodeId, settings: &Settings, path: &[Layouts], key: &Key) -> Line {
+    pub(super) fn new(
+        me: NodeId,
+        settings: &Settings,
+        path: &[Layouts],
+        subject: &Subject<'_>,
+    ) -> Line {
         let mut line = Line { nodes: Sort(vec![me]), ..Line::default() };
         let has_sides = path.iter().any(|it| !start_alike(&it.membership, &path[0].membership));
         let mut previous: Option<(&Layouts, View)> = None;
@@ -99,12 +105,12 @@ impl Line {
                 let ended = (has_ended && target == mine.current()).then_some(view.to);
                 ended.or(start_alike(&then.membership, mine).then_some(view.from))
             });
-            let from = from.unwrap_or_else(|| line.add(&now.rings[0], None, settings, key));
+            let from = from.unwrap_or_else(|| line.add(&now.rings[0], None, settings, subject));
             let alike = previous.map(|it| it.1).filter(|it| it.from == from);
             let to = match alike {
                 _ if real.phase == Phase::Settled => from,
                 Some(then) if then.real.layout == real.layout => then.to,
-                _ => line.add(&now.rings[1], Some(from), settings, key),
+                _ => line.add(&now.rings[1], Some(from), settings, subject),
             };
             let place = (to, real.version, real.phase);
             let same = alike.filter(|it| (it.to, it.real.version, it.real.phase) == place);
@@ -129,10 +135,9 @@ impl Line {
         ring: &Arc<Ring>,
         follows: Option<Element>,
         settings: &Settings,
-        key: &Key,
+        subject: &Subject<'_>,
     ) -> Element {
-        let owners = ring.preference_list(key).primaries().iter();
-        let owners = owners.map(|owner| self.nodes.of(*owner)).collect();
+        let owners = subject.owners(ring).iter().map(|owner| self.nodes.of(*owner)).collect();
         let replication = ring.replication(settings);
         self.layouts.0.push(Layout { ring: ring.clone(), owners, replication, follows });
         self.layouts.size() - 1
