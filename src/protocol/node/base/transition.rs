@@ -43,7 +43,14 @@ impl Transition {
         let place = |known: &Membership| {
             (known.version(), known.change().map_or(Stage::Proposed, |change| change.stage))
         };
-        let leaps = place(next) > place(known) && place(next) > place(&known.advance());
+        let one_stage_later = match known.next_stage() {
+            Some(stage) => (known.version(), stage),
+            None if known.change().is_some() => {
+                (known.version().saturating_add(1), Stage::Proposed)
+            }
+            None => place(known),
+        };
+        let leaps = place(next) > one_stage_later;
         Transition { course, skips: is_rival || is_overruled || leaps }
     }
 }
