@@ -1,12 +1,14 @@
 //! Builds the model for each search, and keeps it with its cache of computed node steps. The next
 //! search in the same placement of the keys then need not compute these steps again. The caches of
 //! all placements together would fill the memory, so they are dropped when the placement changes.
+//! Only an abstraction whose search is unfinished stays.
 
 use super::shorten::states_of;
 use crate::check::planning::query::{GoalGroup, Task};
 use crate::check::planning::record::Search;
 use crate::cluster_model::KnownGossip;
 use crate::cluster_model::{Abstraction, Action, ClusterModel, Kind, Packed};
+use crate::scenario::Scenario;
 use std::sync::Arc;
 
 /// The ways in which the model of one search differs from the model of its task.
@@ -39,8 +41,9 @@ pub(crate) struct Caches {
     /// heartbeats (`Extras`).
     pub(crate) spaces: Vec<((GoalGroup, Extras), Space)>,
     /// The abstractions whose search has used up its budget of states. The next attempt, with a
-    /// larger budget, reuses their cached steps.
-    pub(crate) abstractions: Vec<((GoalGroup, Search), Abstraction)>,
+    /// larger budget, reuses their cached steps, even if other placements are searched in between.
+    /// Each kind of search has at most one entry, together with the scenario of its placement.
+    abstractions: Vec<((GoalGroup, Search), Scenario, Abstraction)>,
     /// The cached effects of gossip on nodes, which the coarse abstraction has computed for a
     /// layout change. They are valid in every placement of the keys, so they are never dropped.
     pub(crate) gossip: KnownGossip,
@@ -62,7 +65,6 @@ impl Caches {
         if previous.scenario() == model.scenario() {
             return;
         }
-        self.abstractions.clear();
         let cached_models = self.spaces.drain(..).map(|(_, space)| space.model);
         for old_model in cached_models.chain([previous]) {
             // Keep a cache of steps if the new model uses that same cache.
@@ -70,6 +72,24 @@ impl Caches {
                 old_model.forget_steps();
             }
         }
+    }
+
+    /// Keeps the `abstraction` of an unfinished `search` for the next attempt of `task`.
+    pub(crate) fn keep_abstraction(
+        &mut self,
+        task: &Task,
+        search: Search,
+        abstraction: Abstraction,
+    ) {
+        self.abstractions.push(((task.group, search), task.model.scenario().clone(), abstraction));
+    }
+
+    /// Returns the abstraction that an earlier attempt of `search` has left for `task`, if any.
+    /// Drops one that another placement has left.
+    pub(crate) fn take_abstraction(&mut self, task: &Task, search: Search) -> Option<Abstraction> {
+        let index = self.abstractions.iter().position(|(key, ..)| *key == (task.group, search))?;
+        let (_, scenario, abstraction) = self.abstractions.remove(index);
+        (scenario == *task.model.scenario()).then_some(abstraction)
     }
 
     /// Returns the model of `task` with `extras`, from the cache if possible. If the check

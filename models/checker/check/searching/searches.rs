@@ -291,10 +291,8 @@ impl<'a> Searcher<'a> {
         let every_way = self.is_every_way();
         let search = self.record.plan.search;
         // Reuse the abstraction of an earlier attempt, with its cached steps, if there is one.
-        let cache_key = (task.group, search);
-        let cached = self.caches.abstractions.extract_if(.., |(key, _)| *key == cache_key).next();
-        let built = match (cached, search) {
-            (Some((_, abstraction)), _) => Ok(abstraction),
+        let built = match (self.caches.take_abstraction(task, search), search) {
+            (Some(abstraction), _) => Ok(abstraction),
             (None, Search::Coarse(puts)) => coarse(&task.model, puts),
             (None, _) => Abstraction::of(&task.model),
         };
@@ -339,7 +337,7 @@ impl<'a> Searcher<'a> {
         // A later round may try again with a larger budget of states, and can reuse the cached
         // steps.
         if self.record.end == End::Budget {
-            self.caches.abstractions.push((cache_key, space));
+            self.caches.keep_abstraction(task, search, space);
         }
     }
 
