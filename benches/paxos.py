@@ -15,7 +15,8 @@ import statistics
 import subprocess
 from pathlib import Path
 
-OURS = "check two-writers --encoding actor --with crash --property converges --threads 1 --json"
+# Stateright's checker cannot prove convergence, and our engine would search in its place. So the property is an invariant.
+OURS = "check two-writers --encoding actor --with crash --property no-lost-write --reductions off --timeout 5s --threads 1 --json"
 # Paxos with six clients does not end soon, so it is stopped at its first report after this many CPU seconds.
 PAXOS_SECONDS = 5
 
@@ -54,7 +55,7 @@ def rate_of_paxos(program: Path) -> float:
 
 
 def rate_of_actors(program: str) -> float:
-    """The time is that of the whole command, with its search for livelocks. Only the states of the largest search count."""
+    """The time is that of the whole command. Only the states of the largest search count."""
     process = subprocess.Popen([program, *OURS.split()], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
     searches = json.loads("".join(process.stdout or []))["searches"]
     states: int = max(search["states"] for search in searches)
