@@ -56,8 +56,8 @@ impl Choice {
         let ring = &mut changed.placement.ring;
         let (old, new) = (&scenario.cluster, &changed.cluster);
         if !ring.lists.is_empty() && (old.n, old.strategy) != (new.n, new.strategy) {
-            // The lists are those of the old ring. `revalidate` renews them if it knows the whole
-            // cluster.
+            // `ring.lists` has preference lists for the old N and strategy, so mark them as
+            // incomplete. `revalidate` computes new ones if it knows the whole cluster.
             ring.omitted = ring.omitted.max(1);
         }
         if changed.cluster.n > large::all_nodes(scenario) {

@@ -1,4 +1,4 @@
-//! Parses a scenario on the cluster of a node's file, in place of the scenario's own cluster.
+//! Parses a scenario, and replaces its cluster by the one in a real node's configuration file.
 
 use super::table::Source;
 use super::{MAX_NODES, Placement, Scenario, ScenarioError, Settings, node_names, parse, spelling};
@@ -15,7 +15,7 @@ pub struct Deployment {
 }
 
 impl Deployment {
-    /// The number of nodes, as far as a scenario can count them.
+    /// The number of nodes, capped at 255 because a scenario counts them in a `u8`.
     pub(super) fn nodes(&self) -> u8 {
         self.placement.ring.names.len().try_into().unwrap_or(u8::MAX)
     }
@@ -59,7 +59,7 @@ impl Scenario {
         deployment: Option<&Deployment>,
     ) -> Result<Self, ScenarioError> {
         let prepare = |source: Source<'_>, root: &mut DeTable<'_>| {
-            // The names of nodes are resolved before the values lose their capital letters.
+            // Resolve node names first, because normalising the values makes them lower case.
             spelling::normalise_keys(root);
             let names = match deployment {
                 Some(deployment) => {

@@ -246,11 +246,11 @@ pub struct Faults {
     /// Whether the file says `late-puts = "off"`. Otherwise a check tries late puts after its main
     /// search.
     pub excludes_late_puts: bool,
-    /// If true, each put that the faults can leave in doubt may reach its node at any later time.
-    /// Only the checker sets this field, for its search after the main one.
+    /// If true, a put that a fault can leave in doubt (maybe stored) may reach its node at any
+    /// later time. No file sets this field: the checker's search for late puts does, or a web link.
     pub doubtful_puts_are_late: bool,
-    /// If true, missed heartbeats make a node refuse nothing, and only a failure ends a session. Only
-    /// the replay of a trace of format 2 sets this field.
+    /// Replays a trace of format 2, from a file or a web link, by that format's rules. Missed
+    /// heartbeats never make a node refuse a request, and only a failed request ends a session.
     pub has_effects_of_format_2: bool,
     /// The members that are down until the clients have finished.
     pub down: Down,

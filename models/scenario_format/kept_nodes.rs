@@ -66,7 +66,7 @@ pub(super) fn keep_enough(scenario: &Scenario, members: &mut [Member]) {
         } else {
             0
         };
-        // The ring takes each node without a zone for a zone of its own.
+        // The ring treats each node without a zone as a zone of its own.
         let owners = if zone.as_deref() == Some("") { n } else { per_zone };
         keep(members, owners + further, |it| it.zone == zone && it.is_down == is_down);
     }

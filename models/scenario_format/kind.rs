@@ -77,7 +77,7 @@ named! {
         Omit = "omit",
         /// A client begins a new session, because a node has forgotten its old one.
         NewSession = "new-session",
-        /// A client gives up on a put that the faults leave in doubt. The put stays in the network.
+        /// A client gives up on a put that a fault makes uncertain. The put may still arrive later.
         LatePut = "late-put",
         /// Fault: a node stops cleanly, which counts as a crash.
         ShutDown = "shut-down",

@@ -40,8 +40,8 @@ pub(super) fn unreduced_count(scenario: &Scenario) -> usize {
     scenario.placement.ring.names.len().max(scenario.cluster.nodes.into())
 }
 
-/// Like [`reduce`]. If the scenario has a sample size, this function does not fail because too many
-/// nodes can matter. It then keeps a sample, and so does any later `refit`.
+/// Like [`reduce`]. If too many nodes can matter, the result depends on `spelling.sample_size`.
+/// With `None`, this function fails. Otherwise it keeps a sample, and so does any later `refit`.
 pub(super) fn reduce_from(scenario: &mut Scenario, down: &[usize]) -> Result<(), Problem> {
     let nodes = Vec::from_iter(0..unreduced_count(scenario));
     if nodes.iter().all(|it| down.contains(it)) {
@@ -74,7 +74,7 @@ pub(super) fn reduce_from(scenario: &mut Scenario, down: &[usize]) -> Result<(),
 /// nothing if the scenario is not the reduced form of a larger cluster.
 pub fn refit(scenario: &mut Scenario) -> Result<(), Problem> {
     let Some(members) = members(scenario) else { return Ok(()) };
-    // The checker has moved this key to one of the lists, so other lists would give it other owners.
+    // A key's suffix, such as `~7`, selects one of `ring.lists`. New lists would change its owners.
     let is_moved = scenario.keys().iter().any(|key| stem(key) != *key);
     if is_moved && !scenario.placement.ring.lists.is_empty() {
         return Ok(());
@@ -225,7 +225,7 @@ fn obstacle(scenario: &Scenario) -> Option<&'static str> {
         Strategy::EqualPartitions { partitions } | Strategy::EvenZones { partitions }
             if partitions >= DEFAULT_PARTITIONS
     );
-    // The lists of a real cluster come from its whole ring, whatever its weights and partitions.
+    // Weights and partitions are no obstacle for a real cluster: its preference lists reflect them.
     let has_own_ring = !scenario.placement.is_real();
     let parts = [
         (keys.len() > 1, "several keys"),

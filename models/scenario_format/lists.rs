@@ -2,9 +2,9 @@
 //! (`large.rs`).
 //!
 //! Only the front of a list matters: the owners, and the fallbacks that a request can reach. Each
-//! node of the front is replaced by a kept node that the scenario cannot tell from it. Lists whose
-//! fronts look alike count once. A list for which too few nodes are kept counts as omitted, so that
-//! no verdict claims all placements.
+//! node of the front is replaced by a kept node with the same `Role`. Lists whose fronts have the
+//! same roles count once. A list for which too few nodes are kept counts as omitted, so that no
+//! verdict claims to cover all placements.
 
 use super::kept_nodes::{Member, fallbacks_reached};
 use super::{Problem, Property, Scenario};
@@ -115,8 +115,8 @@ impl<'a> Translation<'a> {
         Some((list.iter().chain(&free).map(number).collect(), is_whole))
     }
 
-    /// Takes a node with the same role out of `free` for each of `nodes`, until one is missing. A
-    /// node that is itself free is not replaced.
+    /// For each of `nodes`, takes a node with the same role out of `free`, preferably the node
+    /// itself. Returns the taken nodes, and stops at the first node that has no match.
     fn replaced(&self, nodes: &[usize], has_zone: bool, free: &mut Vec<usize>) -> Vec<usize> {
         let mut chosen = Vec::new();
         for &node in nodes {

@@ -1,7 +1,7 @@
 //! Translates between the model's node numbers and the names that the user knows.
 //!
 //! The model numbers its nodes from 0. The user knows other numbers if the model keeps only some
-//! nodes of a large cluster, and any names if the nodes come from a node's file.
+//! nodes of a large cluster. Nodes from a real node's configuration file can have any names.
 
 use super::after::{Task, written};
 use super::spelling::plain;
@@ -124,7 +124,7 @@ fn is_gap(letter: char) -> bool {
     !letter.is_alphanumeric()
 }
 
-/// Returns 7 for `n7`, and `None` for a word that no node's number is printed as.
+/// Returns 7 for `n7`, and `None` for a word of any other form, such as `n07` or `east`.
 fn number_in(word: &str) -> Option<u64> {
     word.strip_prefix('n')?.parse().ok().filter(|number| format!("n{number}") == word)
 }

@@ -27,7 +27,7 @@ pub struct Placement {
 }
 
 impl Placement {
-    /// Describes the `members` of a real cluster, in the order in which they found it.
+    /// Describes a real cluster. `members` must be in the order of the cluster's first layout.
     pub fn of_members(members: &[Member]) -> Placement {
         let names = members.iter().map(|member| member.name.clone()).collect();
         Placement::new(
@@ -108,8 +108,8 @@ impl Placement {
         self.zones.truncate(nodes.into());
     }
 
-    /// Keeps the first `nodes` members of a real cluster. If it has fewer, members of weight 1 and
-    /// without a zone join, which get the first free names of `n0`, `n1`, and so on.
+    /// Keeps the first `nodes` members of a real cluster. If it has fewer, adds members of weight 1
+    /// and without a zone. Each gets an unused name of the form `n3`.
     pub fn resize(&mut self, nodes: usize) {
         let count = self.ring.names.len();
         if count == 0 || count == nodes {

@@ -3,8 +3,8 @@
 //! A ring depends on the names, weights and order of its members, and the order of their ids breaks
 //! ties. With all of these, the model has the same owners for each key as the real nodes.
 //!
-//! The few nodes that stand for a large cluster have no ring of their own that could match the real
-//! one. Such a scenario has the preference lists themselves, which `lists.rs` selects.
+//! A large cluster is checked on a few of its nodes, whose own ring would differ from the real one.
+//! Such a scenario states the real preference lists instead, which `lists.rs` selects.
 
 use super::lists::MAX_LISTS;
 use super::print::quoted;
@@ -18,12 +18,12 @@ pub(super) const KEYS: &[&str] = &["names", "ids", "lists", "omitted"];
 /// The `[ring]` table of a scenario. It is empty if the checker may choose the ring.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct RealRing {
-    /// The name of each node, in the order in which the nodes found the cluster.
+    /// The name of each node, in the order of the members in the cluster's first layout.
     pub names: Vec<String>,
     /// The id of each node in the real cluster; empty if the ids ascend.
     pub ids: Vec<u64>,
-    /// The only preference lists that the key can have, each with all nodes. The key's own name has
-    /// the first list. If there are no lists, the names determine the ring.
+    /// The only preference lists that the key can have, each with all nodes. A key without a suffix
+    /// such as `~7` gets the first list. If there are no lists, `names` determines the ring.
     pub lists: Vec<Vec<u8>>,
     /// A lower bound on the number of placements that the real ring has, and this scenario lacks.
     pub omitted: usize,
@@ -119,7 +119,7 @@ pub(super) fn check(root: &Table<'_>, scenario: &Scenario) -> Result<(), Scenari
 }
 
 impl Placement {
-    /// Returns the members that found the real cluster, with their real ids.
+    /// Returns the first `count` members of the real cluster, with their real ids.
     pub(super) fn founders(&self, count: usize) -> Vec<Member> {
         let member = |node: usize| Member {
             id: NodeId(self.ring.ids.get(node).copied().unwrap_or(node as u64)),
@@ -170,8 +170,8 @@ impl Scenario {
         stem(self.keys()[0]).into()
     }
 
-    /// Whether a key may lie in the range of `ring` with this number. With `lists`, a range in
-    /// the middle of a list has owners that the real ring may lack.
+    /// Whether the checker may place the key in `range`. With `[ring] lists`, only a range at the
+    /// start of a preference list is allowed: other ranges have owners that the real ring may lack.
     pub fn allows_range(&self, ring: &Ring, range: u32) -> bool {
         let nodes = u32::from(self.cluster.nodes);
         self.placement.ring.lists.is_empty()

@@ -46,7 +46,7 @@ impl Op {
     }
 }
 
-/// The key of a scenario that makes clients send a write although their get of its key has failed.
+/// The TOML key that makes a client send a write although its last get of that item has failed.
 pub const WRITE_AFTER_FAILED_GET: &str = "write-after-failed-get";
 
 impl Scenario {
@@ -56,8 +56,8 @@ impl Scenario {
         script[..index].iter().rfind(|step| step.key == script[index].key).map(|step| step.op)
     }
 
-    /// Whether step `index` of `client` is a `delete` that has to read its key in some run. Right
-    /// after a get of the key it has not: the get succeeds, or the delete is not sent.
+    /// Whether step `index` of `client` is a `delete` that must read its key in some run. A delete
+    /// right after a get needs no read, unless the scenario sends writes after a failed get.
     pub fn may_read_first(&self, client: usize, index: usize) -> bool {
         self.clients[client][index].op == Op::Delete
             && (self.writes_after_failed_get || self.previous_op(client, index) != Some(Op::Get))

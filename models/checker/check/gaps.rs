@@ -334,7 +334,7 @@ fn searched_extent(gaps: &[Gap], holding: &[&Finding]) -> Option<String> {
         }
     }
     let exception = if omits_availability { ", and not for availability" } else { "" };
-    // `None` is less than each `Some`, so one verdict without a bound leaves no common bound.
+    // `None` (not searched) is less than each `Some`, so one unsearched gap decides the result.
     match bounds.into_iter().min() {
         None => omits_availability.then(|| format!("{NOT_SEARCHED} for availability")),
         Some(None) => Some(NOT_SEARCHED.into()),

@@ -32,8 +32,8 @@ pub struct Report {
     /// The number of steps of the protocol code that the searches have compared with the model of
     /// the proofs. It is `None` if there are none, or if the proofs do not apply to this code.
     pub(crate) followed_steps: Option<u64>,
-    /// If the check has stopped although it could have searched further, this is the fixed effort that
-    /// it has used up.
+    /// The kind of fixed effort that the check has used up, if it has stopped for that reason
+    /// although it could have searched further.
     pub(crate) spent_effort: Option<FixedEffort>,
     /// Whether a client omits a write in some run, because its get of the key has failed.
     pub(crate) omits_writes: bool,
@@ -74,8 +74,8 @@ pub struct Searched {
     pub asked: Vec<String>,
     /// The names of the goals for which the search has found a run.
     pub refuted: Vec<String>,
-    /// The names of the goals for which the search has visited all its runs, and found no run other
-    /// than those that it has recorded.
+    /// The names of the goals for which the search was complete: among the runs that it covers,
+    /// only those that it has recorded meet the goal.
     pub cleared: Vec<String>,
 }
 

@@ -31,7 +31,7 @@ pub(crate) trait Corrections: Sync {
         String::new()
     }
 
-    /// The name of what this server shows. The page puts it into the query of each request.
+    /// An id of the check that this server shows. The page sends it as the query of each request.
     fn identity(&self) -> Option<&str> {
         None
     }
@@ -98,7 +98,7 @@ where
 /// Passes a request on to Stateright's server at `explorer`, and corrects the answer.
 fn relay(request: &Request, explorer: SocketAddr, corrections: &dyn Corrections) -> Response {
     let (path, named) = request.path.split_once('?').unwrap_or((&request.path, ""));
-    // The paths of all data begin with a dot. The page itself is served to a link of any scenario.
+    // Refuse only requests for data, whose paths begin with `/.`. Any link gets the page itself.
     let is_foreign = !named.is_empty() && corrections.identity().is_some_and(|own| own != named);
     if is_foreign && path.starts_with("/.") {
         return Response::plain(409, "This request is about another scenario than the server's.");

@@ -199,7 +199,7 @@ fn no_limit_changes_an_outcome_or_a_property_about_the_future() {
 #[test]
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn no_limit_clears_a_bound_within_which_heartbeats_refute() {
-    // With a bound, no early walks find the run before the bounded searches do.
+    // The bound on delays turns off the random walks, which would otherwise find the run first.
     let faults = "faults = { crashes = 1, disk-check = 'on' }\nsearch.delays = 1";
     let large = scenario("nodes = 4, n = 3, r = 2, w = 2", "put cart@1, get cart", faults);
     assert!(is_refuted_within(&large, Property::ReadYourWrites, 1));

@@ -99,7 +99,7 @@ fn a_refusal_and_a_stale_read_can_come_in_one_run() {
     assert!(is_possible(cluster, clients, "faults.disk-losses = 1", line));
 }
 
-/// The get of n2 reaches n0 after the partition, but n0 has had no answer from n2 yet.
+/// After the partition, n0 gets a request from n2. But only an answer ends n0's suspicion of n2.
 #[test]
 fn a_node_refuses_a_put_although_the_silent_peer_has_sent_a_request() {
     let cluster = "nodes = 3, n = 3, r = 2, w = 3, quorum = 'strict', anti-entropy = 'off', read-repair = 'off'";

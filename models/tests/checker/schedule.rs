@@ -344,7 +344,7 @@ fn a_quick_check_of_a_leave_ends_after_one_placement_of_each_kind() {
     }
 }
 
-/// Each order of the empty pages would give over 200,000 states.
+/// If the search tried each order of the refill's empty pages, it would have over 200,000 states.
 #[test]
 fn the_pages_of_a_refill_do_not_wait_for_a_timeout() {
     let faults = "faults = { disk-losses = 1, timeouts = 1 }";

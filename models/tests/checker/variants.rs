@@ -153,8 +153,8 @@ fn a_panic_at_a_late_answer_is_not_pruned() {
     assert!(trace.contains("a late answer"), "{trace}");
 }
 
-/// Each replica acknowledges twice. With `counts_messages`, the coordinator takes the second
-/// acknowledgement for that of another replica.
+/// Each replica acknowledges twice. With `counts_messages`, the coordinator wrongly counts the
+/// second acknowledgement as if another replica had sent it.
 struct Twice {
     counts_messages: bool,
 }

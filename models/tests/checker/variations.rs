@@ -123,7 +123,7 @@ fn a_put_is_late_through_the_fault_that_the_rest_of_the_run_does_not_need() {
     }
 }
 
-/// With a node down, a put that needs all replicas is refused, so no such put is in doubt.
+/// With a node down, a put that needs all replicas is refused, so it cannot take effect later.
 #[test]
 fn a_put_is_not_late_through_a_node_that_all_know_to_be_down() {
     for contact in [1, 2] {
@@ -131,7 +131,7 @@ fn a_put_is_not_late_through_a_node_that_all_know_to_be_down() {
     }
 }
 
-/// The partition leaves the put in doubt, so the late put uses no further fault.
+/// The setup's partition can make the put late by itself, so the late put costs no further fault.
 #[test]
 fn a_late_put_frees_no_fault_of_the_total_for_other_uses() {
     let cluster = "nodes = 3, n = 3, r = 2, w = 3, quorum = 'strict', anti-entropy = 'off'";

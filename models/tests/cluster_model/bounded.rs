@@ -141,7 +141,7 @@ fn the_two_bounds_miss_only_wrong_answers_of_a_cluster_that_stands_still() {
         ];
         let is_found =
             |model: &_| bounds.into_iter().any(|bound| counterexample(model, *property, bound));
-        // Some verdicts of the suite need the waits of a restarted node.
+        // Some counterexamples need a restarted node that checks its disk or waits for its layout.
         !is_found(&model) && !model.checking_disks().is_some_and(|waiting| is_found(&waiting))
     });
     // The few counterexamples that these bounds miss need many late messages at once, or missed

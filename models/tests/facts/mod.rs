@@ -172,8 +172,8 @@ static DRAWN: LazyLock<Vec<Cause>> = LazyLock::new(|| {
         "put k@0, put k@1, get k@2 r=one",
         "faults.skewed-clocks = 'on'\nexpect.regular = '?'",
     );
-    // The shortest way to fail a request is usually a dead contact, or a refusal after a lost disk.
-    // Two more scenarios need a crash in the middle of a put, and a lost copy.
+    // The shortest run that fails a request usually has a dead contact, or a refusal after a lost
+    // disk. So add two scenarios for other causes: a crash in the middle of a put, and a lost copy.
     let pair = "nodes=2, n=2, r=1, w=2, quorum='strict', anti-entropy='off'";
     let line = "faults.crashes = 1\noutcomes.'c0.1 = unanswered, c0.2 = v1' = '?'";
     let unanswered = crate::scenario(pair, "put k@0, get k@1", line);

@@ -155,8 +155,8 @@ impl Run {
         self.requests.entry(new.name.clone()).or_insert(new)
     }
 
-    /// Whether the client of the acknowledged `write` must have its answer when `caller` begins a
-    /// request. If one replica has sufficed, the answer may be under way until that client goes on.
+    /// Whether the client of `write` surely has its acknowledgement when `caller` begins a request.
+    /// If one replica was enough, the answer may be in flight until that client's next request.
     fn has_surely_ended(&self, write: &Request, caller: usize) -> bool {
         let scenario = self.trace.model.scenario();
         let (client, number) = write.name.split_once('.').expect("a request's name");

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 pub(crate) struct NoticedIn {
     file: PathBuf,
-    /// For each mistake's name, the names of its scenarios with spaces between them.
+    /// For each mistake's name, the names of the scenarios that noticed it, separated by spaces.
     scenarios: BTreeMap<String, String>,
 }
 

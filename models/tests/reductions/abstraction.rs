@@ -22,7 +22,7 @@ fn observe(observed: &mut Observed, state: &State) {
     if clients.iter().any(|client| client.waiting.is_some()) {
         return;
     }
-    // A client cannot see that an alias is stale. It sees the put that then fails, which is compared.
+    // Ignore outdated node addresses (aliases): a client sees only the put that fails as a result.
     for client in &mut clients {
         client.stale_aliases = 0;
     }

@@ -203,7 +203,7 @@ fn the_minimal_sets_of_faults_do_not_differ() {
 /// `holds`.
 #[test]
 fn a_core_that_breaks_a_premise_gets_no_verdict_from_the_abstraction() {
-    // With D2 and G3, a node sends nothing wrong. Only its new state shows the bug.
+    // With the museum's bugs D2 and G3, a node sends nothing wrong. Only its new state is wrong.
     let expected = ["A14", "B11", "D2", "D4", "G3"];
     let mut refused = BTreeSet::new();
     for exhibit in museum::short() {

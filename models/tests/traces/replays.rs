@@ -152,8 +152,8 @@ fn what_is_no_trace_is_not_read() {
     assert!(TraceFile::from_json(&extra).is_err());
 }
 
-/// Release 0.2.0 has saved this run. Its `delete` reads nothing, and its second put follows a get
-/// that has failed.
+/// The file has a run that release 0.2.0 saved. In that run, a `delete` does not read first, and
+/// the second put is sent although the get before it has failed.
 #[test]
 fn a_trace_of_format_2_keeps_the_meaning_of_its_scenario() {
     let file = TraceFile::from_json(include_str!("golden/format-2.json")).unwrap();

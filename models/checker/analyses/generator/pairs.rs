@@ -7,8 +7,8 @@
 //! is told about it, and *unnoticed* otherwise. A scenario can have only one of these two kinds, so
 //! no pair combines them.
 //!
-//! A clean stop is a first event too. It hits n0, which coordinates the puts, and its disk becomes
-//! the backup.
+//! The first event can also be a clean stop. That event hits n0, which coordinates the puts. The
+//! disk of n0 at the stop becomes its backup.
 //!
 //! Each node increases a *rollback counter* while it writes, and other nodes remember that counter.
 //! A node detects an old disk if a peer remembers a higher value than the disk has. No timer repeats
@@ -113,8 +113,8 @@ fn setup([first, second]: [Routine; 2], founders: usize, is_lossy: bool) -> Vec<
     if first == CleanStop {
         steps.extend(["shut-down 0", "recover 0"]);
         if is_lossy {
-            // A backup of the running node replaces that of the stop, and the rise of the rollback
-            // counter that follows it is lost.
+            // Take a newer backup while n0 runs. n0 then increases its rollback counter, and the
+            // message that announces the new value is dropped.
             steps.extend(["flush 0 late 1", "drop"]);
         }
         steps.push("call 0");

@@ -22,7 +22,7 @@ use dynamo_protocol::ids::Key;
 const ORDERS: u64 = 5;
 /// The most steps of part 1. A change without faults needs far fewer.
 const LONGEST_CHANGE: usize = 400;
-/// The number of runs that begin at each moment of each order.
+/// The number of runs that begin at each point of part 1 where a node has entered a stage.
 const RUNS_PER_MOMENT: u64 = 3;
 /// The number of steps of part 2.
 const BUSY_STEPS: usize = 20;
@@ -51,7 +51,7 @@ const CHANGES: [Change; 9] = [
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Circumstance {
     LostDisk,
-    /// As `LostDisk`, but the cluster has W=1, and each put asks for the usual W as its level.
+    /// Like `LostDisk`, but the cluster has W=1, and each put requests the change's W for itself.
     Levels,
     OneDurable,
     Buffered,
@@ -122,8 +122,8 @@ impl Midway {
         sample
     }
 
-    /// Returns a key that the change takes from its first owner, because some rules single that
-    /// owner out. If the change takes no key from anybody, any key will do.
+    /// Returns a key whose first owner is not an owner after the change, because some rules treat
+    /// the first owner specially. If the change moves no such key, any key will do.
     fn moving_key(self) -> String {
         let model = model_of(&Scenario { setup: Vec::new(), ..self.with_key("k") });
         let [old, .., new] = model.rings() else { return "k".into() };
@@ -164,7 +164,7 @@ impl Midway {
             Buffered => "cluster.durability = 'buffered'\nfaults.crashes = 1",
             Hints => "batches = 'small'\nfaults.crashes = 1",
         };
-        // With tokens, one change can take a key from a node and give it another.
+        // With tokens (strategy 1), a node can lose one key and gain another in the same change.
         let mut text = format!(
             "format = 1\ntitle = 'Generated: {order}, {circumstance:?}'\nsetup = {setup:?}\n\
              cluster.nodes = {nodes}\ncluster.n = {n}\ncluster.r = {r}\ncluster.w = {w}\n\
@@ -204,9 +204,9 @@ fn quiet_change(space: &Packed, rng: &mut Rng) -> (Vec<PackedAction>, Vec<usize>
     (walk.actions, moments)
 }
 
-/// Extends `walk` by `BUSY_STEPS` steps. The client calls at once, and in most runs its messages
-/// are faster than the change. From a random step on, the remaining faults follow each other at
-/// once. No buffer is flushed, so each crash loses the most.
+/// Extends `walk` by `BUSY_STEPS` steps. The client sends its requests at once, and in most runs
+/// they are faster than the layout change. From a random step on, the remaining faults happen in
+/// quick succession. No buffer is flushed, so each crash loses as many writes as possible.
 fn be_busy(walk: &mut Walk<Packed>, rng: &mut Rng) {
     let first_step = walk.actions.len();
     let first_fault = first_step + rng.below(BUSY_STEPS - 2) + 1;

@@ -17,8 +17,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 pub(super) struct IdleChoices {
     variant: Variant,
     config: Arc<Config>,
-    /// The configuration of the nodes in the search that adds the wait after a lost disk, if it is
-    /// another one. Only those nodes gossip.
+    /// The nodes' configuration in the extra search in which a node waits for its layout after a
+    /// lost disk, which needs gossip. `None` without such a search, or if `config` gossips too.
     gossiping: Option<Arc<Config>>,
     /// The choices that are still idle, in groups that can be turned on together. A group has at
     /// most one choice for each policy key, and comes with a configuration that makes all its

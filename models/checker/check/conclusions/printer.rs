@@ -18,7 +18,7 @@ use std::fmt;
 pub struct Paragraph {
     /// The start of the first line, such as an indent or a label.
     pub head: String,
-    /// The words.
+    /// The text after `head`, which may be wrapped.
     pub text: String,
     /// Whether the later lines are indented further than the first.
     pub is_hanging: bool,
@@ -40,7 +40,7 @@ pub struct ReportPrinter<'a> {
     pub report: &'a Report,
     /// The faults that the user has added to the scenario, in words such as `an added crash`.
     pub added: Option<String>,
-    /// The properties that the user has named. The user already knows that they should hold.
+    /// The properties that the user has named. The output omits that these are expected to hold.
     pub named: &'a [Property],
 }
 
@@ -62,7 +62,7 @@ impl ReportPrinter<'_> {
         paragraphs.extend(self.verdicts(all));
         paragraphs.extend(self.unreached());
         paragraphs.extend(self.reservations(all));
-        // A scenario with a bound on delays gets this definition in its sentence "Checked only".
+        // Define "delay", unless the scenario bounds delays: then `checked_only` defines it.
         let names_delays = |one: &Conclusion| one.searched.is_some() && one.delays.is_none();
         if self.report.application.is_none() && all.iter().any(names_delays) {
             let legend = "A bound counts delays. A delay is a late message, or a background round \
@@ -268,7 +268,7 @@ impl ReportPrinter<'_> {
         waits_for_a_change(scenario).then(|| Paragraph::new("", text + "."))
     }
 
-    /// Lists what real nodes do beyond the searched runs.
+    /// Lists the behaviours of real nodes that the searches have not covered.
     pub fn gaps(&self) -> Option<Paragraph> {
         let gaps = self.report.not_covered();
         let text = format!("real nodes do more under these faults: {}", gaps.join("; "));

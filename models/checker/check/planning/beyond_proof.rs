@@ -41,8 +41,8 @@ impl Query<'_> {
             && self.covering_search(task, goal).is_none()
     }
 
-    /// Whether `plan` is still worth its time after the fixed effort. Only a search of the full model
-    /// is, except in a layout change with anti-entropy, where that model never fits.
+    /// Whether `plan` may still run after the fixed effort is used up. Only a search of the full
+    /// model may, and not for a layout change with anti-entropy, whose model is always too large.
     pub(super) fn may_still_prove(&self, plan: Plan) -> bool {
         let never_fits = self.scenario.cluster.anti_entropy && has_changes(self.scenario);
         plan.search == Search::Full && !never_fits

@@ -18,7 +18,7 @@ use crate::check::Gap;
 use crate::cluster_model::Class;
 use crate::scenario::{ClientOutcome, Ending, MAX_BUDGET, sought_line};
 
-/// The steps of the walks that a "holds" requires.
+/// The number of steps of random walks that must find no violation before a property "holds".
 const STEPS: u64 = 10_000;
 /// Replaces `STEPS` if the cluster has more nodes than a key has replicas (N). A request can then
 /// turn to a fallback node, and the stale reads that follow take many steps.
@@ -26,8 +26,8 @@ const FALLBACK_STEPS: u64 = 40_000;
 /// If a request can reach a fallback node, a "holds" requires the search with missed heartbeats up
 /// to this many delays. A get that reads one fallback and one slow owner needs two delays.
 const FALLBACK_DELAYS: u8 = 2;
-/// A "never" for a line with a refused request requires this many delays. Some refusals occur only
-/// in these searches, which must then reach the line's other answers too.
+/// An outcome with a refused request needs this many delays before its verdict is "never". Some
+/// refusals need missed heartbeats, so these searches must reach the outcome's other answers too.
 const REFUSAL_DELAYS: u8 = 4;
 /// A search with more delays than a "holds" requires is still tried if it probably fits this many
 /// states.
@@ -123,7 +123,7 @@ impl Task {
             return false;
         }
         // An example of a mechanism must be a run of the scenario as it is written. Availability is
-        // slow to test, and only the wait after a lost disk can change its verdict.
+        // slow to test, and only one gap can change its verdict: a node's wait after a lost disk.
         if matches!(goal, Goal::Example(_)) || (goal.class() == Class::Availability && !may_wait) {
             return false;
         }

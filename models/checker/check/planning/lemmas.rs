@@ -57,7 +57,7 @@ pub fn ruling_out(scenario: &Scenario, line: &ClientOutcome) -> Option<Property>
 /// gives a stale read. The result is false if a run of that store has the answers, and also if the
 /// search could not visit all runs.
 pub fn needs_stale_read(scenario: &Scenario, line: &ClientOutcome) -> bool {
-    // Whether a delete reads first can depend on earlier answers, which a point does not record.
+    // Give up if earlier answers decide whether a delete reads first: this search forgets them.
     let reads_in_some_runs = |put: &Put<'_>| {
         let previous = scenario.previous_op(put.client, put.index);
         scenario.may_read_first(put.client, put.index)

@@ -119,7 +119,7 @@ pub(crate) struct Query<'a> {
     /// Whether the bounded searches with missed heartbeats also let a restarted node check its
     /// disk. A counterexample that they find then belongs to a slightly different model.
     pub(crate) checks_disks: bool,
-    /// Whether a search with variations follows, so that a "holds" of this query is not final.
+    /// Whether other owners, skewed clocks or late puts are tried later, so a "holds" is not final.
     pub(crate) has_variations: bool,
     /// Whether three properties get a verdict when some step violates them, although the scenario
     /// does not list them: `only-merges`, `refines`, and that a refused put has no effect.

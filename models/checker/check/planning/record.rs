@@ -12,8 +12,8 @@ use crate::search::{Exploration, Stopped};
 use std::time::Duration;
 
 /// A kind of search, which is defined by the set of runs (sequences of steps) that it visits.
-/// `checker/README.md` has the details. If the goals of one row of the schedule ask for different
-/// searches, the first of this list begins.
+/// `checker/README.md` has the details. The order of the variants matters: if one row of the
+/// schedule plans different searches for different goals, the earliest variant runs first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Search {
     /// All runs that the scenario allows.
@@ -23,7 +23,7 @@ pub(crate) enum Search {
     Delays(u8),
     /// Like `Delays`, but nodes also notice a silent peer by its missed heartbeats.
     Heartbeats(u8),
-    /// All runs within a bound that allows any number of delays, but only some kinds.
+    /// All runs within a `Bound` that limits which delays may occur, but not their total number.
     Within(Bound),
     /// The coarse abstraction, which follows one request at a time. The parameter says which puts
     /// it follows message by message. It only guesses the results of the other puts.
@@ -34,8 +34,8 @@ pub(crate) enum Search {
     /// belongs to no client request) arrives many times. Some of these runs are impossible in the
     /// scenario.
     Repeating,
-    /// Random walks with at most these faults. Without that limit, they have all faults of the
-    /// scenario, and missed heartbeats.
+    /// Random walks. With `Some`, they use at most these faults. With `None`, they use all faults
+    /// of the scenario, and missed heartbeats.
     Walks(Option<FaultCounts>),
     /// No new runs: this search replays the runs that were found for other goals.
     OtherRuns,
@@ -95,8 +95,8 @@ impl Run {
     }
 }
 
-/// A counterexample of an abstraction. It may be impossible in the real model, so it only gives
-/// the walks more steps to find a real one.
+/// A counterexample of an abstraction. It may be impossible in the real model, so it refutes
+/// nothing. It only makes the schedule give the random walks more steps to find a real run.
 pub(crate) struct Candidate {
     pub(crate) goal: Goal,
     /// The faults that this counterexample uses. It is `None` for the coarse abstraction, which

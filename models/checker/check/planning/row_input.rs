@@ -140,7 +140,7 @@ impl RowInput<'_> {
         tasks.map(|task| task.states(search, self.goal)).max().unwrap_or(0)
     }
 
-    /// Estimates the states of the search with `delays` from the highest bound that was tried.
+    /// Estimates the number of states within `delays` delays, from the highest bound tried so far.
     pub(super) fn expected_states(&self, delays: u8) -> u64 {
         let states = self.states(Search::Delays(delays));
         if states > 0 || delays == 0 {

@@ -1,4 +1,4 @@
-//! The temporary folder of a search on disk. If the search is killed, the next one removes it.
+//! The temporary folder of a search on disk. The next search removes the folder of a killed one.
 
 use std::fs::{self, File};
 use std::io;

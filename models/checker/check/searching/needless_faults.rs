@@ -13,7 +13,7 @@ use crate::clock::Instant;
 use crate::cluster_model::Walker;
 use crate::scenario::Fault;
 
-/// The steps of the walks that omit one kind of fault.
+/// The number of steps of the random walks that try to do without one kind of fault.
 const STEPS: u64 = 10_000;
 
 impl FollowUp<'_> {

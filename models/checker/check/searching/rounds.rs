@@ -55,9 +55,9 @@ impl Query<'_> {
         self.run(callbacks).expect("a search in memory cannot fail");
     }
 
-    /// Executes the searches of all rounds. Returns earlier in three cases: a quick check has used up
-    /// its effort, the open verdicts have used up the effort for what is too large to prove, or the
-    /// caller wants only one run and that run is found.
+    /// Executes the searches of all rounds. Returns early in three cases: a quick check has used up
+    /// its effort; all open goals seem too large to prove, and have used up their fixed effort
+    /// (`beyond_proof.rs`); or the caller wants only one run, and that run is found.
     pub(crate) fn run(&mut self, mut calls: Callbacks<'_>) -> Result<(), CheckError> {
         let mut caches = Caches::default();
         let rounds = self.rounds();

@@ -186,7 +186,7 @@ impl<'a> Searcher<'a> {
             (found, Some(ended))
         } else {
             let found = if let Search::Walks(faults) = plan.search {
-                // An attempt with more steps takes other walks than the earlier ones.
+                // The budget is the seed, so that an attempt with more steps takes new walks.
                 let walker = Walker { whole, faults, seed: plan.budget };
                 walker.walk(&properties, plan.budget, limits, report)
             } else if is_saved {
