@@ -52,8 +52,8 @@ fn model(fault: Option<&str>) -> Result<Dynamo, Box<dyn Error>> {
         .property(Expectation::Sometimes, "both acknowledged", |_, state| state.history.len() == 2))
 }
 
-/// Neither client has read the other's value, so no put may replace the other. The merge of all
-/// copies must therefore have every acknowledged put.
+/// Neither client has read the other's value, so neither put may replace the other. Merging the
+/// copies of all nodes must therefore give every acknowledged put.
 fn no_lost_write(state: &State) -> bool {
     let copies = state.actor_states.iter().filter_map(|actor| copy(actor));
     let merged = copies.reduce(|one, other| one.merge(&other));
@@ -61,8 +61,8 @@ fn no_lost_write(state: &State) -> bool {
     state.history.is_subset(&surviving)
 }
 
-/// Stateright's `eventually` misses cycles. So this invariant requires that the replicas agree
-/// whenever nothing more has to happen, which is when no message is on its way to a node.
+/// Eventual consistency as an invariant: the replicas agree whenever no message is on its way to a
+/// node. Stateright's `eventually` is not used, because it misses violations in cycles.
 fn agree_at_rest(state: &State) -> bool {
     let is_at_rest = state.network.iter_deliverable().all(|sent| usize::from(sent.dst) >= NODES);
     let first = copy(&state.actor_states[0]);

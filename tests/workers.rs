@@ -181,7 +181,7 @@ fn a_bad_list_of_workers_is_one_sentence() {
     }
 }
 
-/// Without `--worker`, a command with `--secrets` is refused.
+/// The suggested commands have no `--worker`, so they would be refused if they kept `--secrets`.
 #[test]
 fn the_commands_that_a_worker_advises_name_no_secrets() {
     let folder = tempfile::tempdir().unwrap();

@@ -32,7 +32,7 @@ pub(crate) fn replaced_server() {
     page.wait(&shows("#note", "of another scenario"));
 }
 
-/// An old tab meets another server through each of its ways to ask.
+/// Another server takes over an open tab's port. The tab must notice, on a click and on focus.
 pub(crate) fn old_tab() {
     let _shared = crate::MACHINE.read();
     let mut page = Page::blank(WINDOW);
@@ -85,7 +85,7 @@ pub(crate) fn merges() {
     send(&mut page, "get", "", "get cart at n1 → c");
     page.wait(&shows("#load", "5 requests finished"));
     let saved = page.saved("#load a");
-    // The durations are simulated, and far below the time between two polls at this speed.
+    // Latencies must be simulated times, not the much longer interval between the page's polls.
     for row in saved.lines().skip(1) {
         assert!(row.split(',').nth(1).unwrap().parse::<f64>().unwrap() < 200.0, "{saved}");
     }

@@ -1,4 +1,4 @@
-//! Tests that the Explorer shows its texts whole, and loses no answer.
+//! Tests that the Explorer cuts off no text, and shows an answer that arrives late.
 
 use crate::chromium::{Look, Page};
 use crate::explorer::{Explorer, IN_SIGHT};
@@ -47,7 +47,7 @@ pub(crate) fn stages() {
     page.wait(&shows("#rest", "n0 n1 n2 n3 n4: still fetching its keys"));
 }
 
-/// The user asks what can still go wrong, steps away, and returns before the answer comes.
+/// The user asks what can still go wrong, selects another step, and returns before the answer.
 pub(crate) fn late_answer() {
     let _shared = crate::MACHINE.read();
     let mut page = Page::blank(WINDOW);
@@ -72,7 +72,7 @@ pub(crate) fn late_answer() {
     }
 }
 
-/// Only an `Application` brings keys in other scripts to the Explorer. A Chinese letter is two columns wide.
+/// Tests non-Latin keys, which only an `Application` can have. A Chinese character is double width.
 pub(crate) fn other_scripts() {
     let _shared = crate::MACHINE.read();
     let keys = ["корзина", "购物车购物车购物车"];

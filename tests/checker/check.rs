@@ -290,7 +290,7 @@ fn a_search_gets_further_on_disk() {
 
 #[test]
 fn a_limit_starts_no_check_of_another_scenario() {
-    // No abstraction decides `refines`, so the limit leaves it open.
+    // No abstraction can decide the property `refines`, so `--max-states` leaves it inconclusive.
     let asked = ["--property", "no-lost-write", "--property", "refines"];
     let large = [QUESTION, &["--faults", "crashes=3,drops=3,timeouts=3"], &asked].concat();
     let (code, stdout, stderr) = run(&[&large[..], &["--max-states", "800", "--json"]].concat());

@@ -32,7 +32,7 @@ impl NodeFile {
         NodeFile(folder)
     }
 
-    /// Members called `host-0`, `host-1`, ..., with descending ids and one letter of `zones` each.
+    /// Members `host-0`, `host-1`, ... with ids 100, 99, ... `zones` has one letter per member.
     fn of_hosts(cluster: &str, zones: &str, heaviest: usize) -> NodeFile {
         let member = |(index, zone): (usize, char)| {
             let (id, weight) = (100 - index, if index == 2 { heaviest } else { 1 });

@@ -302,7 +302,7 @@ impl HistoryFeed {
                         ),
                     ];
                     wrong.extend(judged.iter().filter(|(_, holds)| !holds).map(|(what, _)| *what));
-                    // A delete ends at once if it does not accept its read.
+                    // Skip the read of a delete that has rejected the result and ended at once.
                     if !reads_first || new.done == old.done {
                         self.clients[client].read.insert(key, returned);
                     }

@@ -10,7 +10,7 @@ use serde_json::Value;
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
 
-/// A scenario whose complete check would take days. The coarse form does not apply to duplicates.
+/// A full check of this would take days, because `duplicates` rules out the coarse abstraction.
 const LARGE: &str = r#"format = 1
 cluster = { nodes = 3, n = 2, r = 1, w = 2, partitions = 16, quorum = "strict" }
 client = [{ steps = ["put k", "get k"] }, { steps = ["put k", "get k"] }]

@@ -434,7 +434,7 @@ fn one_sentence_names_what_a_holds_covers_only_in_part() {
         report.bounded_parts().unwrap_or_default()
     };
     let (safe, reaping) = ("expect.no-lost-write = 'holds'", ", reap = 'on'");
-    // Resends are outside the model, and the coarse form covers all missed heartbeats.
+    // No sentence: the model has no resends, and the coarse abstraction covers missed heartbeats.
     assert_eq!(part("", &format!("{safe};faults.drops = 1")), "");
     assert_eq!(part("", &format!("{safe};faults.partitions = 1")), "");
     let crash = format!("{safe};faults.crashes = 1");

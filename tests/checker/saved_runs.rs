@@ -1,11 +1,11 @@
-//! Tests that the advice of a slow check names a saved run, and does not search again.
+//! Tests that a slow check suggests a command that opens a saved run instead of searching again.
 
 #![cfg(feature = "verify")]
 
 use crate::support::{command, file, finish};
 use std::path::Path;
 
-/// The run of this scenario is found after more states than a check needs to save it.
+/// Finding this counterexample takes over 20,000 states, so the check saves it on any machine.
 const LIVELOCK: &str = r#"format = 1
 cluster = { nodes = 3, n = 3, r = 2, w = 2, reap = "on" }
 client = [{ steps = ["put k", "get k", "delete k"] }]

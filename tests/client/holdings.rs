@@ -18,7 +18,7 @@ struct Held {
     values: BTreeSet<String>,
     /// The values that do not come from `SET`.
     foreign: BTreeSet<String>,
-    /// For each connection to the gateway, the values of a `GET` that no write of it has followed.
+    /// For each gateway connection, the values at its last `GET`; `None` if it has written since.
     last_gets: [Option<BTreeSet<String>>; 2],
 }
 
@@ -29,7 +29,7 @@ impl Held {
         self.foreign.insert(value.into());
     }
 
-    /// What `GET` shows: the latest `SET` stands for the earlier ones. Values sort by their age.
+    /// What `GET` shows: all `foreign` values, and the newest `SET` value, which sorts last.
     fn shown(&self) -> Vec<&String> {
         let foreign = self.values.intersection(&self.foreign);
         foreign.chain(self.values.difference(&self.foreign).last()).collect()

@@ -152,7 +152,7 @@ fn command(program: &str, all: &Path, port: u16) -> Command {
         .env("HOME", all)
         .env("TMPDIR", all)
         .env("NO_COLOR", "1")
-        // Without a cache folder, the advice of a check does not depend on the machine's speed.
+        // Disable the cache. A slow check would save its run there, and print other advice.
         .env("XDG_CACHE_HOME", "/dev/null")
         .env_remove("XDG_STATE_HOME")
         .env_remove("XDG_DATA_HOME");

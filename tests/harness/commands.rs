@@ -9,7 +9,7 @@ pub type Ended = (Option<i32>, String, String);
 pub fn command(words: &str) -> Command {
     let mut command = Command::new(super::program());
     command.args(words.split_whitespace());
-    // Without a cache folder, the advice of a check does not depend on the machine's speed.
+    // Disable the cache. A slow check would save its run there, and print other advice.
     command.env("XDG_CACHE_HOME", "/dev/null");
     command
 }

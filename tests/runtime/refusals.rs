@@ -1,5 +1,5 @@
-//! Every refusal has a way back. Each test puts a node into a state in which it refuses requests,
-//! removes the cause, and demands a whole cluster without a restart.
+//! Tests that nodes recover from every kind of refusal. Each test makes a node refuse requests,
+//! removes the cause, and requires that the cluster becomes healthy again without a restart.
 
 use super::old_layouts::wipe;
 use crate::support::{Cluster, DYNAMO, PATIENCE, Running, Signal, patient, wait_until};

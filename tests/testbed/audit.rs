@@ -83,7 +83,7 @@ fn killed_nodes_conform_and_old_segments_are_deleted() {
     // it has checked only part of the journal.
     let is_torn = |node: &Json| node["skipped"].to_string().contains("is cut off");
     let result = |node| if is_torn(node) { "conforms as far as judged" } else { "conforms" };
-    // Without the oldest segments, no answer to a client can be judged.
+    // The journal's oldest segments are gone, so the audit can check no answer to a client.
     assert_eq!((code, &said["clients"]["judged-answers"]), (Some(2), &0.into()), "{said:#}");
     assert!(nodes.iter().all(|node| node["result"] == result(node)), "{said:#}");
     assert!(nodes.iter().all(|node| node["inputs"].as_u64() > Some(100)), "{said:#}");

@@ -134,7 +134,7 @@ fn a_changed_trace_is_refused_with_its_step() {
     assert!(said.contains("has a trace of format 1"), "{said}");
 }
 
-/// The digests of format 2 omit a part of each node, so only the actions of such a file count.
+/// Digests in trace format 2 omit a part of each node's state, so a replay does not compare them.
 #[test]
 fn an_old_trace_replays_and_says_that_its_digests_were_not_compared() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/traces/old-numbering.json");

@@ -1,5 +1,5 @@
-//! Tests `dynamo::main_with`. With `VARIANT` in its environment, this program is the command of a
-//! variant. Without it, the program runs the tests, which start it again with that variable.
+//! Tests `dynamo::main_with`. If `VARIANT` is set, this program acts as the `dynamo` command with
+//! that protocol variant. Otherwise it runs the tests, which start it again with `VARIANT` set.
 
 mod detector;
 #[allow(unreachable_pub)] // The file is the text of the manual.

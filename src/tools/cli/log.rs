@@ -16,8 +16,8 @@ static QUEUE: OnceLock<SyncSender<Vec<u8>>> = OnceLock::new();
 static UNWRITTEN: AtomicU64 = AtomicU64::new(0);
 static DROPPED: AtomicU64 = AtomicU64::new(0);
 
-/// Starts the thread, and sends it all later output: the log, messages to the user, and panics.
-/// `DYNAMO_LOG=debug` makes the log more detailed.
+/// Starts the thread that writes standard error. The log, messages to the user and panics then go
+/// through its queue. `DYNAMO_LOG=debug` makes the log more detailed.
 pub(crate) fn start(json: bool) {
     let (sender, lines) = mpsc::sync_channel(MAX_LINES);
     std::thread::spawn(move || write_all(&lines));

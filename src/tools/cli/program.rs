@@ -5,7 +5,7 @@ use anyhow::bail;
 use dynamo_protocol::variant::Protocol;
 use std::sync::OnceLock;
 
-/// The verbs that know only the shipped protocol.
+/// The subcommands that support only the shipped protocol, and refuse to run with a variant.
 pub(crate) const SHIPPED_ONLY: [&str; 10] = [
     "promises", "web", "theorems", "prove", "museum", "report", "pbs", "torture", "measure",
     "audit",
@@ -31,8 +31,8 @@ pub(crate) fn variant() -> Option<&'static str> {
     PROTOCOL.get()?.name()
 }
 
-/// The first word of a suggested command. The shipped `dynamo` would run another protocol than a
-/// variant's program, so that program names itself.
+/// The program name for commands that are suggested to the user. A program with a variant gives its
+/// own path, because `dynamo` would run the shipped protocol instead of the variant.
 pub(crate) fn name() -> String {
     match variant().and(std::env::args_os().next()) {
         Some(path) => dynamo_text_files::quoted(&path),
@@ -40,7 +40,7 @@ pub(crate) fn name() -> String {
     }
 }
 
-/// Fails if this program has a variant. `what` is the verb or flag that cannot serve it.
+/// Fails if this program runs a variant. `what` names the subcommand or flag that supports none.
 pub(crate) fn refuse_variant(what: &str) -> anyhow::Result<()> {
     if let Some(name) = variant() {
         bail!(

@@ -7,9 +7,9 @@
 //! A new put gets a higher request id and a higher timestamp than every sibling that the gateway
 //! has read. So clocks decide only between puts that did not see each other.
 //!
-//! Only the writes of `SET` and `DEL` have timestamps. Clients of these commands expect the last
-//! writer to win, but other clients expect to see every sibling. So the latest of these writes
-//! stands for them all, and `GET` reports a conflict if the key then still has different values.
+//! Only `SET` and `DEL` write timestamps. Redis clients expect the last writer to win, but other
+//! clients expect to see every sibling. So `GET` ignores all timestamped siblings but the latest,
+//! and reports a conflict if the remaining siblings have different values.
 
 use crate::writes::SLOW;
 use dynamo_client::values_among;

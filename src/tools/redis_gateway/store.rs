@@ -89,7 +89,7 @@ impl Write {
 /// What a connection remembers of its last `GET` of a key.
 struct LastGet {
     context: Context,
-    /// The ids of the values of that read which do not come from `SET`.
+    /// The request ids of the values that this `GET` has read and that no `SET` has written.
     foreign: Vec<RequestId>,
 }
 
@@ -246,8 +246,8 @@ impl Store<'_> {
             Action::Delete if siblings.iter().any(|it| it.value.is_some()) => (existed, None),
             Action::Delete | Action::Exists => return (Ok(existed), None),
         };
-        // A write removes all versions. `GET` would hide a value that survived, but every backup would
-        // contain it. Only a `SET` spares what another kind of client has written since this
+        // Replace all versions: `GET` would hide an older sibling, but every backup would contain
+        // it. The exception: a `SET` keeps values that a non-Redis client has written since this
         // connection's last `GET`, because that client expects a conflict.
         let last_get = self.contexts.get(key).or(self.older_contexts.get(key));
         let (context, mut after) = match value.as_ref().and(last_get) {

@@ -14,8 +14,8 @@ use maud::{Markup, html};
 /// The name of the default distribution of message delays. The plot of stale reads uses it.
 pub(crate) const DELAYS: &str = "lnkd-disk";
 
-/// The fields of the form beside the cluster's. A link to a run carries each under a second name, for
-/// the way back, because the first name has another meaning there.
+/// The form's fields other than the cluster settings, as (name in the form, name in a run's link).
+/// The link keeps them to restore the form later, and renames them as it uses these names itself.
 pub(crate) const FORM_FIELDS: [(&str, &str); 2] =
     [("faults", "form-faults"), ("delays", "form-delays")];
 
@@ -150,7 +150,7 @@ pub(crate) fn promise(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refu
 }
 
 /// Renders the answer about one guarantee as a list item. If the guarantee is violated, the item
-/// links to a run that shows the violation. `form` has the fields of the page.
+/// links to a run that shows the violation. `form` has the values of the page's form.
 pub(crate) fn item(form: &Query, cluster: &Cluster, answer: &Answer, more: &[Markup]) -> Markup {
     let (class, word) = match answer.holds() {
         Some(true) => ("kept", "Yes"),

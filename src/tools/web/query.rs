@@ -77,7 +77,7 @@ impl Query {
         self.typed(field).filter(|value| !value.is_empty())
     }
 
-    /// The value of a field, even if it is empty. A form shows this text beside its refusal.
+    /// The value of a field, even if it is empty. A form shows it again beside an error message.
     pub(crate) fn typed(&self, field: &str) -> Option<&str> {
         self.fields.get(field).map(String::as_str)
     }

@@ -74,8 +74,8 @@ impl Contexts {
         mut nodes: Vec<String>,
         key: &Key,
     ) -> Contexts {
-        // A key that is not UTF-8 is saved in hexadecimal after a zero byte. No key of a command line
-        // has a zero byte, so that text is no other key.
+        // Save a key that is not UTF-8 as a zero byte followed by hexadecimal digits. This text
+        // cannot collide with another key, because a command-line argument has no zero byte.
         let key =
             &String::from_utf8(key.0.clone()).unwrap_or_else(|_| format!("\0{}", hex(&key.0)));
         nodes.sort();
@@ -98,7 +98,7 @@ impl Contexts {
         self.file.is_some()
     }
 
-    /// Names the put that replaces what a get has just read.
+    /// Describes, for a message to the user, which put will replace the values of the last get.
     pub(crate) fn next_write(&self) -> &'static str {
         match self.file {
             None => "a put with --replace",
@@ -197,9 +197,9 @@ fn file_of_terminal(nodes: &str, key: &str) -> Option<PathBuf> {
         return None;
     }
     let device = File::from(io::stdout().as_fd().try_clone_to_owned().ok()?).metadata().ok()?;
-    // The operating system gives the device number of a closed terminal to a new one, which must not
-    // use the old contexts. So also use the terminal's session. A terminal that controls no session has
-    // only its `ctime`, which changes with its mode, and on macOS with each write.
+    // Identify the terminal by its session too: a new terminal may reuse the device number of a
+    // closed one, and must not get the old contexts. Without a session, use the device's `ctime`.
+    // That is less stable: it changes with the device's mode, and on macOS with each write.
     let changed = || format!("{}.{}", device.ctime(), device.ctime_nsec());
     let terminal = (device.dev(), device.rdev(), session_of_terminal().unwrap_or_else(changed));
     let name = blake3::hash(format!("{terminal:?}\n{nodes}\n{key}").as_bytes()).to_hex();

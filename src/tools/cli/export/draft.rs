@@ -1,10 +1,10 @@
-//! Applies the lines that a file has for one key in memory, so that an import reads and writes the key
-//! only once.
+//! Applies all lines of an import file that have the same key to a draft in memory. The import then
+//! reads and writes that key in the cluster only once.
 
 use super::reconcile::{Content, Decision, Mode, Present, Values};
 use dynamo_protocol::versions::{Object, Versioning};
 
-/// What one line has done to its key.
+/// The effect of one line of the import file on its key.
 pub(crate) enum LineEffect {
     Written,
     Unchanged,
@@ -12,16 +12,16 @@ pub(crate) enum LineEffect {
     Newer,
 }
 
-/// A key as it will be once the lines so far are written.
+/// The state that a key will have once the lines applied so far are written to the cluster.
 pub(crate) struct Draft {
     versioning: Versioning,
     now: Present,
-    /// The values that the get has found, and that no line has replaced.
+    /// The values that the import's get has read from the cluster, and that no line has replaced.
     kept: Values,
     /// The merge of the objects that change the key.
     written: Object,
-    /// The object to send. Besides `written`, it has the exported objects that the get has already
-    /// found, because an owner that did not answer the get may lack them.
+    /// The object to send to the owners: `written`, merged with the file's exported objects that
+    /// change nothing. An owner that did not answer the import's get may still lack those.
     outgoing: Option<Object>,
     is_known: bool,
 }
@@ -32,8 +32,8 @@ impl Draft {
         Draft { versioning, now, kept, written, outgoing: None, is_known: true }
     }
 
-    /// Whether the key's values are known, so that another line can be applied. A get does not tell
-    /// which of its values an exported object replaces, unless that object replaces them all.
+    /// Whether the key's values are known, so that another line can be applied. False after an
+    /// exported object that may replace only some values: a get does not tell which ones.
     pub(crate) fn is_known(&self) -> bool {
         self.is_known
     }
@@ -61,8 +61,8 @@ impl Draft {
         } else if is_exported {
             self.is_known = false;
         }
-        // Any other object adds values with random dots. No later line can have seen these dots, so
-        // the context need not have them.
+        // If neither branch ran, `object` only adds plain values, with new random dots. No later
+        // line of the file can refer to these dots, so `now.context` need not include them.
         let added = self.written.siblings().map(|sibling| sibling.value.clone());
         self.now.values = added.chain(self.kept.iter().cloned()).collect();
     }

@@ -99,8 +99,8 @@ pub(crate) fn keys(args: KeysArgs) -> Result<ExitCode> {
     exit(listed, args.json)
 }
 
-/// Returns the line that lists `key`, without its end. A file or a pipe gets the key's own bytes, so
-/// that the line names the key in another command.
+/// Returns the output line for `key`, without a newline. A file or a pipe gets the key unescaped,
+/// so that a script can pass the line to another command as a key.
 fn line_of(key: &Key, json: bool, is_terminal: bool) -> Result<Vec<u8>> {
     if json {
         return Ok(harmless(json!({ "key": Bytes::of(&key.0) })).into());

@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 /// Interval between checks whether all nodes answer.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// How long the launcher waits for nodes that answer but refuse requests. It then says why they do.
+/// How long the launcher waits for nodes that answer but refuse requests, before it reports why.
 const READY_TIMEOUT: Duration = Duration::from_secs(5);
 
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);

@@ -138,7 +138,7 @@ fn refuse(siblings: &[Written]) {
     );
 }
 
-/// Prints the result. `put` names the write that replaces the values of this read.
+/// Prints the result. `put` is a phrase that tells the user which put replaces these values.
 fn print(read: &Read, into: Option<&Path>, verbose: bool, put: &str) -> Result<()> {
     match read {
         Read::Found { siblings, .. } => {

@@ -171,8 +171,8 @@ impl Loader {
         Ok(())
     }
 
-    /// Reads each key once, applies its `waiting` lines in memory, and sends one object for it. Lines
-    /// stay waiting only if their key must be read again first.
+    /// Reads each key once, applies its `waiting` lines in memory, and sends one object for the
+    /// key. A line stays in `waiting` if its key must be read again before the line can be applied.
     fn load_round(&mut self, waiting: &mut BTreeMap<Key, VecDeque<Content>>) -> Result<()> {
         let (keys, mut objects) = (Vec::from_iter(waiting.keys().cloned()), Vec::new());
         let mut all_lines = waiting.values_mut();

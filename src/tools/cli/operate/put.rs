@@ -186,9 +186,9 @@ enum Seen {
 }
 
 /// Reads the key, and returns the context with which a delete removes all its values, or `None` if
-/// there is nothing to delete. `seen` is the result of the user's last `dynamo get` of the key in this terminal. If there was such a get, and
-/// the key has a value that the get did not show, the function fails. The user would otherwise
-/// delete a value without having seen it.
+/// there is nothing to delete. `seen` is the result of the user's last `dynamo get` of the key in
+/// this terminal. If there was such a get, and the key has a value that the get did not show, the
+/// function fails. The user would otherwise delete a value without having seen it.
 fn context_of_delete(
     connect: &ConnectArgs,
     client: &mut Client,
@@ -197,7 +197,7 @@ fn context_of_delete(
 ) -> Result<Option<versions::Context>> {
     let present = read_key(connect, client, key, true).context("cannot read the key")?;
     match seen {
-        // A version that the earlier get has shown must be removed, even if this get has missed it.
+        // The user's get saw versions that the read above has missed. Delete those versions too.
         Seen::Here(context)
             if context.descends(&present.context) && *context != present.context =>
         {
@@ -268,7 +268,7 @@ struct Present {
     /// The context with which a put replaces all current siblings.
     context: versions::Context,
     has_value: bool,
-    /// Whether a delete has nothing to write.
+    /// Whether the key has dotted versions, and no value or tombstone. A delete then does nothing.
     is_missing: bool,
 }
 

@@ -89,8 +89,8 @@ pub(super) fn with_protocol(scenario: Scenario) -> Scenario {
     Scenario { protocol: crate::program::protocol(), ..scenario }
 }
 
-/// Returns the scenario that a variant's program checks if the user names none. The suite would take
-/// hours, because no reduction applies to a variant. Returns `None` in the shipped program.
+/// Returns the default scenario of a program with a protocol variant; `None` without a variant. The
+/// built-in suite would take hours, because no state-space reduction applies to a variant.
 pub(super) fn first_of_variant() -> Option<Scenario> {
     const TEXT: &str = r#"
         format = 1

@@ -218,7 +218,7 @@ impl Simulation {
         names.map(level).collect()
     }
 
-    /// Returns the configuration of a cluster that the first `founders` nodes found.
+    /// Returns the configuration of a new cluster whose members are the first `founders` nodes.
     pub(crate) fn founded_by(&self, founders: u32, settings: Settings) -> Result<Config> {
         let mut members = self.members();
         members.truncate(founders as usize);

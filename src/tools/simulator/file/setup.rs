@@ -40,7 +40,7 @@ pub struct Simulation {
     /// The name of each node. By default n0, n1, and so on.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub names: Vec<String>,
-    /// The id of each node, for ties on the ring.
+    /// The id of each node. Ids break ties when the ring assigns partitions to nodes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ids: Vec<u64>,
     /// The settings of the cluster, as in a node's configuration.
@@ -156,8 +156,8 @@ pub struct Machines {
     /// The capacity of a node's send queue for large messages, in KiB. The node refuses requests
     /// while the queue is full.
     pub queue_kib: usize,
-    /// The memory of a node, in KiB, until the faults end. Half of it is for keys, which take about
-    /// 300 bytes each. Without it, there is no limit.
+    /// The memory limit of each node, in KiB; by default there is none. The limit is lifted when
+    /// the faults end. Half of the memory is for keys, which take about 300 bytes each.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub memory_kib: Option<u64>,
     /// The longest time until a buffered write is on disk.

@@ -62,7 +62,7 @@ impl Simulation {
         Ok(())
     }
 
-    /// Like [`Simulation::check_target`], where only a zone is allowed.
+    /// Like [`Simulation::check_target`], but accepts only the name of a zone.
     pub(crate) fn check_zone(&self, place: &str, zone: &String) -> Result<()> {
         let zones = BTreeSet::from_iter(self.cluster.zones.iter().filter(|own| !own.is_empty()));
         ensure!(!zones.is_empty(), "{place} names zone {zone:?}; set `zones` in [cluster]");

@@ -72,7 +72,7 @@ impl Disk {
         self.memory = bytes.map(|bytes| CountedMemory::new(bytes, self.visible.keys()));
     }
 
-    /// Follows the faults that have filled or freed the disk and the memory of `original`.
+    /// Copies `is_full` from `original`, and lifts the memory limit if `original` has none.
     pub(crate) fn take_room_of(&mut self, original: &Disk) {
         self.is_full = original.is_full;
         if original.memory.is_none() {

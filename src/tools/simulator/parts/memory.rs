@@ -11,7 +11,7 @@ pub(crate) struct CountedMemory {
     budget: Budget,
     counted: Counted,
     headroom: Headroom,
-    /// Whether the core is handling an input whose writes fit.
+    /// Whether the node is handling an input, and has enough memory for that input's writes.
     fits: bool,
 }
 
@@ -26,7 +26,7 @@ impl CountedMemory {
         CountedMemory { budget, counted, headroom, fits: false }
     }
 
-    /// Counts a write of the record `name`, which existed before or not, and exists now or not.
+    /// Counts a write of the record `name`, given whether it `existed` before and `exists` after.
     pub(crate) fn count(&mut self, name: &RecordKey, existed: bool, exists: bool) {
         if existed != exists {
             self.counted.count(name, exists);

@@ -1,8 +1,8 @@
 //! A simulated cluster whose caller supplies the clients, and begins and ends each fault.
 //! `tests/conformance/` uses it to run a model-checking scenario on the shipped server.
 //!
-//! Nodes, network and disks are those of every other run. The caller exchanges raw datagrams with
-//! the nodes, and keeps the history itself.
+//! The nodes, the network and the disks are simulated as in any other run. The caller exchanges raw
+//! datagrams with the nodes, and records the history itself.
 
 use crate::base::queue::Time;
 use crate::base::random::uniform;
@@ -22,7 +22,7 @@ use dynamo_transport::codec::Datagram;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// The network's name for the partition of a scripted run.
+/// The id under which the simulated network stores the one partition of a scripted run.
 const PARTITION: usize = usize::MAX;
 
 /// After a partition has healed, the datagrams that it has held arrive within this time.
@@ -67,7 +67,7 @@ impl Scripted {
             folder: Default::default(),
         };
         let mut world = World::new(&Prepared::new(&setup)?.with_config(config), seed);
-        // A world that has ended draws no new clock skew when a node restarts.
+        // Set `has_ended`, so that a restart draws no random clock skew. The caller sets the skews.
         world.has_ended = true;
         while !world.are_in_touch() && world.step(Time(u64::MAX)) {}
         Ok(Scripted { world, is_holding: false, held: Vec::new() })

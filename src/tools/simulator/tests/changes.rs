@@ -34,7 +34,7 @@ fn every_procedure_happens_and_ends_with_a_whole_cluster() {
     // Only a few runs remove tombstones (reaping) for long enough to pass the last assertion. The
     // short seed ranges of the quick test are chosen to contain such runs.
     for (file, seeds) in [("procedures.toml", 120..132), ("reaping.toml", 60..72)] {
-        // A delete of a key that was never written leaves no tombstone, so the load must write more.
+        // Raise the load to get enough tombstones: a delete of an unwritten key leaves none.
         let mut simulation = read(file);
         (simulation.load.clients, simulation.load.keys) = (8, 120);
         let all = safe_runs(&simulation, sample(seeds, 0..1_000));

@@ -142,7 +142,7 @@ fn no_deleted_value_returns_while_tombstones_are_removed() {
     }
 }
 
-/// Each seed draws a limit on the nodes' memory, which ends with the other faults.
+/// With a random memory limit, more puts must fail than without one, but no guarantee may break.
 #[test]
 fn full_memories_refuse_puts_and_lose_none() {
     let failed_puts = |outcome: &Outcome| -> u64 {

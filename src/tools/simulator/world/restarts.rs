@@ -144,8 +144,8 @@ impl World {
         })
     }
 
-    /// The memory of each node in bytes; `None` if it has no limit. A limit is a fault, and ends
-    /// with the others.
+    /// The memory limit of each node in bytes, or `None` if there is none. The limit counts as a
+    /// fault, so it is lifted when all other faults end.
     pub(crate) fn memory_limit(&self) -> Option<u64> {
         if self.has_ended { None } else { Some(self.setup.machines.memory_kib? << 10) }
     }

@@ -100,7 +100,7 @@ impl ClientVerdicts {
         Some(incident(self.cluster, property, &operations, &self.faults))
     }
 
-    /// Whether the audit had to stop judging the answers, or could judge none of them.
+    /// Whether the audit had to stop checking the clients' answers, or could check none of them.
     pub fn is_partial(&self) -> bool {
         self.end.is_some() || (self.judged == 0 && self.answers > 0)
     }

@@ -1,5 +1,5 @@
 //! Converts the results of the client library into those of the web page. The user's requests and
-//! those of the load share these functions, so that one result has one name in the saved file.
+//! the generated load both use these functions, so that the export names their results alike.
 
 use dynamo_protocol::message::{Answer, Replicas};
 use dynamo_udp::client::{ClientError, Doubt, PutError, Read};

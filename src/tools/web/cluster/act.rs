@@ -96,7 +96,7 @@ fn ask(query: &Query, watched: &mut Watched, node: usize) -> Result<(), Refusal>
     Ok(())
 }
 
-/// Sends the deletes that have waited for a get of their key.
+/// Sends each delete whose preceding get has succeeded, with the context that the get has read.
 pub(super) fn send_deletes(watched: &mut Watched) {
     for (node, key) in std::mem::take(&mut watched.answers.due_deletes) {
         let context = watched.answers.contexts.get(&key).cloned();

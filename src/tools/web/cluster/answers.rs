@@ -29,7 +29,7 @@ pub(super) struct Answers {
     /// The keys that the user has read, and has not written since. A delete of any other key reads
     /// first, as the client library does.
     pub(super) just_read: BTreeSet<String>,
-    /// The numbers of the waiting gets that a delete follows.
+    /// The request numbers of the pending gets that were sent to fetch the context for a delete.
     pub(super) before_delete: BTreeSet<u64>,
     /// The deletes whose gets have succeeded, as (node, key). `act::send_deletes` sends them.
     pub(super) due_deletes: Vec<(usize, String)>,

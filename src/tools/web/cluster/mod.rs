@@ -63,7 +63,7 @@ pub struct Reply {
     pub ended_ms: f64,
 }
 
-/// Why a [`Reply`] has no answer. Each variant has the cause, for the user.
+/// Why a [`Reply`] has no answer. The string in each variant explains the cause to the user.
 #[derive(Clone, Debug)]
 pub enum Unanswered {
     /// The request could not be delivered, and a put is certainly not applied.

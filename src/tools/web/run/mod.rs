@@ -126,7 +126,7 @@ pub(crate) fn export(query: &Query) -> Result<String, Refusal> {
     let run = world.replay(query)?;
     Ok(match query.get("format") {
         Some("json") => TraceFile::of(&run).to_json(),
-        // A change or a bound in the link is not in the text that the user wrote.
+        // The user's text lacks the link's `with` and `delays`, so generate the TOML instead.
         Some("toml") if query.has("with") || query.has("delays") => world.scenario.to_bare_toml(),
         Some("toml") => check::text(&world.editor())?,
         Some("svg") => trace::svg::diagram(&run),

@@ -1,6 +1,6 @@
-//! Carries, in a link, the switches of the model that a scenario's text cannot hold. Each switch
-//! changes the actions that are possible, or their effects. Without it, the link's steps would
-//! select another run.
+//! Stores in a link the model's switches that have no key in a scenario file. A switch changes
+//! which actions are possible, or their effects. A link lists its steps as indexes of actions, so
+//! without the switch it would select a different run.
 
 use crate::Query;
 use dynamo_models::scenario::Scenario;
@@ -26,7 +26,7 @@ pub(super) fn written(link: Query, scenario: &Scenario) -> Query {
 
 /// Turns on, in `scenario`, each switch that `link` names.
 pub(super) fn read(link: &Query, scenario: &mut Scenario) {
-    // Without steps the page would search, and a verdict must be about today's faults.
+    // Without `steps`, the page runs a new search, which must use the current fault model.
     scenario.faults.has_effects_of_format_2 |= link.has(FORMAT_2) && link.has("steps");
     scenario.faults.doubtful_puts_are_late |= link.has(LATE_PUTS);
 }

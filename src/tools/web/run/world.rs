@@ -258,7 +258,7 @@ impl World {
         let worlds = promise.scenarios(&cluster, Faults::at_most(faults));
         let index = worlds.iter().position(|world| world == run.model.scenario()).unwrap_or(0);
         let mut world = World::read(&self.link.with("world", index))?;
-        // The search may have used a scenario that this guarantee does not list. The link then holds its text.
+        // If the run's scenario is not one of `worlds`, put that scenario's text into the link.
         if !world.has_scenario_of(run) {
             world = world.in_case(run.model.scenario().clone());
         }

@@ -285,7 +285,7 @@ fn a_search_for_a_run_that_meets_its_limit_names_the_command() {
     assert!(shown.contains("blocking --faults 1 --show monotonic-reads --timeout 1h<"), "{shown}");
 }
 
-/// The search for this run begins in the scenario of `read-your-writes`.
+/// The link asks about `regular`, but the search begins in the scenario of `read-your-writes`.
 #[test]
 fn the_link_of_a_run_with_two_lost_disks_shows_the_same_run() {
     let shown = ask("run?n=2&r=1&w=2&quorum=strict&faults=disk-loss.disk-loss&promise=regular");

@@ -266,8 +266,8 @@ fn narrowing(scenario: &Scenario, needs_bound: bool, delays: u8) -> (String, Str
     (ways.iter().map(|way| way.0).collect(), listed(ways.iter().map(|way| way.1), " and "))
 }
 
-/// Returns the highest bound on delays that the check has cleared, in all placements, for one of its
-/// open verdicts. The result is at least 1, the lowest bound that a check accepts.
+/// Returns the highest number of delays up to which an inconclusive property was fully searched, in
+/// all placements of the keys. The result is at least 1, the lowest bound that a check accepts.
 fn cleared_delays(report: &Report) -> u8 {
     let delays = |cleared: &Cleared| match cleared.runs {
         Runs::UpTo(delays) => Some(delays),

@@ -102,7 +102,7 @@ pub(super) fn of_reason(args: &CheckArgs, named: &Named, reason: &Reason) -> Str
 
 /// Returns the lines that tell the user how to inspect an unexpected run: a command that prints it
 /// and, if the scenario has a name or a file, a command that opens it in Stateright's Explorer.
-/// `saved` is the file of the run, if it has one.
+/// `saved` is the path of the run's trace file, if the check has saved one.
 pub(super) fn to_see(
     args: &CheckArgs,
     named: &Named,

@@ -175,8 +175,8 @@ impl EngineArgs {
     }
 }
 
-/// Returns the folder for searches that have run out of memory. The temporary folder is memory on
-/// some systems, so it serves only if the user's cache folder cannot be written.
+/// Returns the folder in which a search continues when it runs out of memory: the user's cache
+/// folder if writable, else the temporary folder. The latter is in RAM on some systems.
 pub(super) fn overflow_folder() -> PathBuf {
     let is_writable = |folder: &PathBuf| {
         let existing = folder.ancestors().find(|ancestor| ancestor.exists());

@@ -122,7 +122,7 @@ impl Question {
         let (text, name) = (scenarios::text(file)?, file.display().to_string());
         let scenario = Scenario::parse_on(&text, &name, Some(&deployment));
         scenario.map(scenarios::with_protocol).map_err(|error| {
-            // An error with a column is one of TOML syntax, which the cluster cannot cause.
+            // Only a TOML syntax error has a column. Do not blame the flags for such an error.
             if error.column.is_some() {
                 return error.into();
             }
@@ -154,8 +154,8 @@ impl Question {
         self.has_config() || self.flags.settings.keys().any(|key| key == "n")
     }
 
-    /// The scenario that the flags describe. Without settings, a variant's program has a small
-    /// scenario to begin with, and the shipped program has none.
+    /// The scenario that the flags describe. If the flags give no cluster, a program with a
+    /// protocol variant returns a small default scenario, and the shipped `dynamo` returns `None`.
     pub(crate) fn scenario(&self) -> anyhow::Result<Option<Scenario>> {
         let Some((nodes, settings)) = self.cluster()? else {
             let is_about_one =

@@ -10,16 +10,16 @@ use std::io::{self, Write as _};
 use std::path::Path;
 use std::time::Duration;
 
-/// A check that was faster saves no run, because its suggested command can search again.
+/// A run that took longer than this to find is saved. A faster search is simply repeated.
 const MOMENT: Duration = Duration::from_millis(500);
-/// A check with more states saves its runs even on a machine that searches them in a moment.
+/// A run that took more states than this to find is saved, however fast the search was.
 const MANY_STATES: u64 = 20_000;
 /// The most bytes in the folder. The oldest runs are removed to keep to this limit.
 const MAX_BYTES: u64 = 32 << 20;
 /// The most characters of a scenario's name in the name of a file.
 const MAX_NAME_CHARACTERS: usize = 40;
 
-/// Saves the run of `one` if the check has taken more than a moment, as [`save`] does.
+/// Calls [`save`] for the run of `one`, if its search exceeded `MOMENT` or `MANY_STATES`.
 pub(super) fn save_if_slow(named: &Named, one: &Conclusion) -> Option<String> {
     if one.search_time <= MOMENT && one.search_states <= MANY_STATES {
         return None;

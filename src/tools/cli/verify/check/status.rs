@@ -179,7 +179,7 @@ impl Status<'_> {
                 "Probably too large to prove: {names}. A fixed effort gives a run or a bound."
             )));
         }
-        // A check that has nothing left to prove soon ends by itself.
+        // If all open properties are too large to prove, the check ends soon and needs no advice.
         if all.is_empty() || unprovable.len() < open.len() {
             lines.extend(self.shorter_check().and_then(|line| self.once(line)));
         }

@@ -12,7 +12,7 @@ pub(crate) struct Random(Xoshiro256PlusPlus);
 
 impl Random {
     pub(crate) fn new(seed: u64) -> Random {
-        // The simulator uses the streams below 6, and those from 16 on.
+        // Use random stream 8, which is free: the simulator uses 0 to 5, and 16 and above.
         Random(stream(seed, 8))
     }
 
@@ -35,7 +35,7 @@ impl Random {
     }
 }
 
-/// The longest time of an ordinary datagram, in milliseconds.
+/// The highest latency of a normal link, in milliseconds.
 const LINK_MS: f64 = 4.0;
 
 /// Draws the latencies of the links, and the time of a commit. One link may be much slower than the
@@ -67,21 +67,21 @@ pub(crate) enum Move {
     /// The nodes in this bit set are cut off from the others.
     Partition(u8),
     Heal,
-    /// The puts that the network has kept from their nodes arrive.
+    /// The network delivers the client puts that it has held back.
     DeliverLatePuts,
 }
 
 /// The time between a move and the next one.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Gap {
-    /// Whether `time` begins only when all open steps have ended.
+    /// Whether `time` starts to count only after all client steps in progress have ended.
     pub(crate) awaits_steps: bool,
     pub(crate) time: Duration,
 }
 
 impl Gap {
-    /// Draws the gap after the first of `moves`. The steps of two clients often overlap, and a
-    /// layout change often has the time to end.
+    /// Draws the gap after the first of `moves`. The draw is biased, so that the steps of two
+    /// clients often overlap, and a layout change often finishes before the next move.
     fn after(moves: &[Move], random: &mut Random) -> Gap {
         let mut later = moves[1..].iter().filter(|next| **next != Move::DeliverLatePuts);
         let (low_ms, high_ms) = match (moves[0], later.next()) {
@@ -95,8 +95,8 @@ impl Gap {
         Gap { awaits_steps: false, time: random.time(low_ms, high_ms) }
     }
 
-    /// Draws a gap that ends within a request, just after it, before its timeout, or after the 1.5
-    /// seconds that the failure detector needs.
+    /// Draws a gap that ends during a request, just after the request, up to 1.5 seconds later, or
+    /// later still. The failure detector needs 1.5 seconds to suspect a node.
     fn draw(random: &mut Random) -> Gap {
         let (awaits_steps, low_ms, high_ms) = random.one_of(&[
             (false, 0.0, LINK_MS),
@@ -150,7 +150,7 @@ pub(crate) fn agenda(scenario: &Scenario, down: &[u32], random: &mut Random) -> 
     (0..moves.len()).map(timed).collect()
 }
 
-/// Draws one of `nodes`. In half of the draws it is a node that a step names, if there is one.
+/// Draws one of `nodes`. Half of the draws prefer the nodes that client steps name with `@`.
 fn likely_contact(scenario: &Scenario, nodes: &[u32], random: &mut Random) -> u32 {
     let contacts = scenario.clients.iter().flatten().filter_map(|step| step.contact);
     let named = Vec::from_iter(contacts.map(u32::from).filter(|node| nodes.contains(node)));

@@ -1,56 +1,56 @@
-//! Draws the text of a small scenario, and completes it with the questions about one run.
+//! Generates a small random scenario file, and adds one simulated run's results as expectations.
 
 use crate::run::Run;
 use dynamo_fixtures::sample::draft::Draft;
 use dynamo_models::scenario::Scenario;
 
-/// The requests of a scenario. A `|` separates two clients. Most scripts end in gets, because only
-/// a get shows what the writes have done.
+/// The scripts to choose from, separated by spaces. In a script, `|` separates two clients. Most
+/// scripts end in gets, because only a get shows what the writes have done.
 const SCRIPTS: &str = "put get,get put,get put,put put|get put,get,get put,put,get put,put,get \
     put|put,get put|get,get put,get|get put,get|put put,get,put,get put,get,get,get \
     put,delete,get put,get,delete,get put|delete|get put,get,delete|get get,put|get,put \
     put,get,put-blind,get put,get|put,get put|get,put,get put,get,put,get,put \
     put,delete-blind,get put,get,put,delete-blind,get";
 
-/// The levels and kinds of quorum of single requests. A `_` stands for `r` or `w`.
+/// The quorum options that a single request may get. `_` stands for `r` (get) or `w` (write).
 const LEVELS: [&str; 8] =
     ["_=1", "_=all", "_=all", "_=quorum", "p_=1", "_=quorum p_=quorum", "strict", "sloppy"];
 
-/// The faults of a scenario. A `+` joins two of them.
+/// The faults to choose from, separated by spaces. `+` combines two. Repeats raise the probability.
 const FAULTS: &str = "none none none crashes crashes crashes partitions partitions partitions \
     partitions partitions disk-losses disk-losses disk-losses down down late-puts crashes+crashes \
     crashes+partitions crashes+disk-losses disk-losses+partitions down+crashes down+partitions \
     down+disk-losses";
 
-/// One seed of this many takes the next scenario of [`SHARP`].
+/// Every fifth seed takes the next scenario of [`SHARP`] instead of a random one.
 const SHARP_EVERY: u64 = 5;
 
 const LAST_WRITER: &str = "last-writer-wins";
 
-/// Scenarios whose rare runs need several behaviours at once, and which a free draw seldom gives.
-/// Each has its nodes, N, R and W, its versioning, a line of `[faults]`, and its requests.
+/// Hand-written ("sharp") scenarios for rare runs, which random scenarios seldom produce. Each
+/// entry is ([nodes, N, R, W], versioning, a line of `[faults]`, requests).
 const SHARP: [Sharp; 14] = [
-    // Clocks disagree, and the key has other owners than the first nodes.
+    // Clocks disagree, and the key's owners need not be the first N nodes.
     ([3, 2, 2, 1], LAST_WRITER, "", "put k@0,put k@2,get k@0"),
     ([4, 3, 2, 2], LAST_WRITER, "", "put k@0,put k@3,get k@0"),
-    // A forwarded put is late, which needs another owner.
+    // A forwarded put arrives late. Node 0 forwards only if another node owns the key.
     ([2, 1, 1, 1], "dotted", "partitions = 1", "put k@0,get k@0,get k@0"),
     // A copy arrives after its put has timed out.
     ([2, 2, 1, 2], "dotted", "partitions = 1", "put k@0,get k@1,get k@1"),
     // One partition makes a put late, and affects a second request.
     ([2, 2, 1, 2], "dotted", "partitions = 1", "put k@0,get k@0 r=all,get k@0,get k@0"),
     ([3, 3, 2, 3], LAST_WRITER, "partitions = 1", "put k@2,get k@2,put k@0,get k@1"),
-    // A late put meets clocks that disagree, and other owners.
+    // A put arrives late, clocks disagree, and the key's owners need not be the first N nodes.
     ([3, 2, 2, 1], LAST_WRITER, "late-puts = 'on'", "put k@0,put k@2,get k@0,get k@0"),
-    // A node with a new disk refuses requests, and then only the puts of old sessions.
+    // After a disk loss, a node first refuses all requests, and later only puts of old sessions.
     ([2, 2, 1, 1], "dotted", "disk-losses = 1", "put k@0,get k@0,put k@0"),
     ([2, 2, 1, 2], "vector-clock", "disk-losses = 1", "put k@0,get k@0,put k@0,get k@1,put k@0"),
     // A node crashes before, in or after a request.
     ([2, 2, 1, 1], "dotted", "crashes = 1", "put k@0,get k@0,get k@0"),
     ([3, 3, 2, 2], "dotted", "crashes = 1", "put k@0,get k@1,delete k@0,get k@2"),
-    // A node has too few peers.
+    // Too few nodes are up for a quorum.
     ([3, 3, 2, 2], "dotted", "down = 2", "put k@0,get k@0"),
-    // A delete reads first.
+    // A delete without an earlier get must read the key first.
     ([2, 2, 2, 2], "dotted", "", "put k@0,delete k@1,get k@1"),
     // Two puts overlap, although one replica is enough for each.
     ([2, 2, 1, 1], LAST_WRITER, "", "put k@0,get k@0|put k@0"),
@@ -58,7 +58,7 @@ const SHARP: [Sharp; 14] = [
 
 type Sharp = ([u8; 4], &'static str, &'static str, &'static str);
 
-/// A scenario file without questions.
+/// A generated scenario file, still without `[expect]` and `[outcomes]`.
 pub(crate) struct Drawn {
     /// All lines but those of the clients and the operator.
     head: String,
@@ -81,8 +81,8 @@ impl Drawn {
             (nodes, command) = if draft.chance(0.1) { changing(draft) } else { fixed(draft) };
             settings(draft);
             faults(draft, nodes, command.is_some());
-            // A suffix pins the key. A layout change has many placements, and a check of all of
-            // them takes long.
+            // A suffix such as `~7` pins the key to one place on the ring. Otherwise the check
+            // tries every placement, which takes long with a layout change.
             let is_pinned = draft.chance(if command.is_some() { 0.8 } else { 0.1 });
             let key = if is_pinned { format!("k~{}", 1 + draft.below(99)) } else { "k".into() };
             requests(draft, nodes, &key);
@@ -90,9 +90,9 @@ impl Drawn {
         if draft.chance(0.2) {
             draft.lines.push("write-after-failed-get = 'on'".into());
         }
-        // With the default number of partitions, nodes spend most of a run on their start.
+        // Use few ring partitions. With the default number, node startup takes most of a run.
         draft.cluster.push("partitions=8".into());
-        // The title names the seed. Without it, equal scenarios of two seeds have equal texts.
+        // Drop the title, which names the seed, so that equal scenarios have equal texts.
         draft.lines[0] = "format = 1".into();
         let clients = std::mem::take(&mut draft.clients);
         Drawn { head: draft.text(), clients, command, is_sharp }
@@ -102,8 +102,8 @@ impl Drawn {
         parse(&self.file(&Run::default()))
     }
 
-    /// Returns the file that expects the answers and the violations of `run`. Its `after` clauses
-    /// demand the real-time order of that run.
+    /// Returns the scenario file, with the answers and the violated properties of `run` as its
+    /// expectations. `after` clauses force the steps into the real-time order of `run`.
     pub(crate) fn file(&self, run: &Run) -> String {
         let mut lines = vec![self.head.clone()];
         let ordered = |text: &String, earlier: Option<&Vec<String>>| match earlier {

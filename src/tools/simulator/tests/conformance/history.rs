@@ -14,8 +14,8 @@ pub(crate) struct RunHistory {
     /// Whether a write replaces all writes that were acknowledged before it began, as under
     /// last-writer-wins.
     is_register: bool,
-    /// The write that each request id has carried, and its value. The ids are taken from the
-    /// clients' datagrams.
+    /// For each request id, the number of its write and the value (`None` for a delete). The ids
+    /// are taken from the clients' datagrams.
     sent: BTreeMap<RequestId, (usize, Option<Value>)>,
     deletes: Puts,
     pub(crate) violated: BTreeSet<Property>,
@@ -69,7 +69,7 @@ impl RunHistory {
         writes
     }
 
-    /// Returns the writes that a successful get has found, with its deletes.
+    /// Returns the writes that a successful get has found, including deletes (tombstones).
     pub(crate) fn found(&self, read: &Read) -> Puts {
         match read {
             Read::Found { siblings, .. } => self.writes(siblings),
@@ -81,7 +81,7 @@ impl RunHistory {
         }
     }
 
-    /// Evaluates the properties of a get that has `found` these writes, and returns its ending.
+    /// Evaluates the properties of a get that has `found` these writes. Returns the get's outcome.
     pub(crate) fn check_get(&mut self, found: Puts, known: Known) -> Ending {
         let ghost = &self.ghost;
         let verdicts = [

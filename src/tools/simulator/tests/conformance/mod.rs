@@ -1,14 +1,14 @@
-//! Tests that no verdict of the checker denies what real clients and nodes do. `dynamo replay`
-//! tests the other direction.
+//! Tests that the model checker allows every behaviour of the real client and nodes. `dynamo
+//! replay` tests the other direction: that real nodes can follow a run of the model.
 //!
-//! The test draws a small scenario, and simulates it with the shipped client and server, under only
-//! the scenario's faults. It writes the clients' answers into the file as a line of `[outcomes]`,
-//! and gives that file to the ordinary check. The check must not say "never", and no property that
-//! the run violates may hold. A difference is mended in the model or in the product, never here.
+//! The test draws a small scenario, and simulates it with the real client and server, under only
+//! the scenario's faults. It adds the clients' answers to the scenario file under `[outcomes]`, and
+//! checks that file. The checker must not call these answers impossible, nor say that a property
+//! holds which the run violated. If it does, fix the model or the product, not this test.
 //!
 //! | file | purpose |
 //! |---|---|
-//! | `draw.rs` | draws a scenario, and writes the file that asks for one run |
+//! | `draw.rs` | draws a scenario, and adds the results of one run as its expectations |
 //! | `agenda.rs` | draws the latencies, and the order and times of requests and faults |
 //! | `run.rs` | simulates one run |
 //! | `user.rs` | turns the steps of a client into calls of the library |
@@ -35,7 +35,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZero;
 
-/// Seeds that have found a wrong verdict. Every run of the test tries them too.
+/// Regression seeds, which have each exposed a wrong verdict. The test always runs them.
 const PINNED: [u64; 8] = [100_506, 200_105, 200_318, 300_548, 552_255, 910_367, 910_728, 912_024];
 
 /// The number of seeds that `cargo test` tries, and that a thorough run tries.
@@ -45,13 +45,13 @@ const THOROUGH_SEEDS: u64 = 2_000;
 /// How often a scenario is simulated, and how many of these runs are checked.
 const EFFORT: (u64, usize) = (6, 1);
 
-/// The same for a sharp scenario, whose checks are short.
+/// Like `EFFORT`, for the hand-written scenarios (`SHARP` in `draw.rs`), whose checks are short.
 const SHARP_EFFORT: (u64, usize) = (32, 8);
 
 /// The limit of each check, as with `--max-states`.
 const MAX_STATES: u64 = 10_000;
 
-/// Each of these must occur in at least one of 200 checked runs.
+/// Each of these features must occur in at least 0.5 % of the checked runs.
 const FEATURES: &str = "other owners, named contact, free contact, level, kind of quorum, \
     dotted, vector clocks, last-writer-wins, skewed clocks, delete, down, crash, lost disk, \
     losing partition, delaying partition, late put, suspicion, new client, overlapping steps, \
@@ -59,10 +59,10 @@ const FEATURES: &str = "other owners, named contact, free contact, level, kind o
     siblings, violation";
 
 enum Verdict {
-    /// The check has found a run for the line, and for each violation.
+    /// The checker has reproduced the simulated run's answers and its property violations.
     Admits,
     Inconclusive,
-    /// These verdicts of the check deny the run.
+    /// The checker says that the simulated run is impossible. The strings are its wrong verdicts.
     Denies(Vec<String>),
 }
 
@@ -91,8 +91,8 @@ fn check(file: &str) -> Verdict {
 /// Simulates the scenario several times, and returns the runs that a model is most likely to lack:
 /// those with many violations, and with many different answers that few other runs have.
 ///
-/// Failures are the most common of the rare answers, and a failed get hides what the writes have
-/// done. So with an odd seed, only the successful steps count.
+/// Most rare answers are failures, and a failed get hides what the writes have done. So if `seed`
+/// is odd, the ranking ignores failed steps.
 fn unusual_runs(drawn: &Drawn, scenario: &Scenario, seed: u64) -> Vec<Run> {
     let model = ClusterModel::new(scenario).unwrap();
     let (simulated, checked) = if drawn.is_sharp { SHARP_EFFORT } else { EFFORT };
@@ -116,7 +116,7 @@ fn unusual_runs(drawn: &Drawn, scenario: &Scenario, seed: u64) -> Vec<Run> {
     ranked.into_iter().take(checked).cloned().collect()
 }
 
-/// Returns the names of all that `run` has exercised.
+/// Returns the names of the features that `run` has exercised (see `FEATURES`).
 fn features(scenario: &Scenario, run: &Run) -> BTreeSet<String> {
     let mut names = BTreeSet::from_iter(run.features.iter().map(ToString::to_string));
     names.insert(String::from(match scenario.cluster.versioning {
@@ -143,7 +143,7 @@ fn features(scenario: &Scenario, run: &Run) -> BTreeSet<String> {
 /// The results of all seeds so far.
 #[derive(Default)]
 struct Sample {
-    /// The verdict on each file. A file that comes again is not checked again.
+    /// The verdict for the text of each scenario file, so that no text is checked twice.
     verdicts: BTreeMap<String, Verdict>,
     /// How many of the checked runs have each feature.
     counts: BTreeMap<String, usize>,
@@ -151,7 +151,7 @@ struct Sample {
 }
 
 impl Sample {
-    /// Tests the scenario of `seed`. Describes each run that a verdict denies.
+    /// Tests the scenario of `seed`. Describes each simulated run that the checker rules out.
     fn denied_runs(&mut self, seed: u64) -> Vec<String> {
         let (drawn, mut denied) = (Drawn::new(seed), Vec::new());
         let scenario = drawn.scenario();

@@ -69,7 +69,7 @@ impl fmt::Display for Returned {
     }
 }
 
-/// Lets a client's thread run.
+/// The message with which the simulation resumes a client's thread.
 pub(crate) struct Wake {
     pub(crate) now: Now,
     pub(crate) arrived: Vec<(SocketAddr, Vec<u8>)>,

@@ -19,17 +19,17 @@ use std::time::Duration;
 /// Within this time, all nodes suspect a dead peer, and the messages of a request have arrived.
 const SETTLING: Duration = Duration::from_secs(2);
 
-/// A step, as the indexes of its client and of its place in that client's script.
+/// Identifies a step: (index of the client, index of the step in that client's script).
 type StepId = (usize, usize);
 
 /// What the clients have seen in a run.
 #[derive(Clone, Default)]
 pub(crate) struct Run {
     pub(crate) endings: BTreeMap<StepId, Ending>,
-    /// For each step, the names of the other clients' steps and of the layout change that had ended
-    /// when it began.
+    /// For each step, the names of the events that had ended before it began: steps of other
+    /// clients, and the layout change.
     pub(crate) before: BTreeMap<StepId, Vec<String>>,
-    /// The same for the operator's command, if a node has accepted it.
+    /// Like `before`, for the operator's command. `None` unless a node has accepted the command.
     pub(crate) before_command: Option<Vec<String>>,
     pub(crate) violated: BTreeSet<Property>,
     /// The names of the features that the run has exercised.
@@ -56,13 +56,13 @@ struct Participant {
     process: Process,
     /// The settings and the socket of the present `Client`.
     connection: Option<(Connection, SocketAddr)>,
-    /// How this client reaches the cluster in a step without `@`.
+    /// The connection settings for a step that names no node with `@`.
     free: Connection,
-    /// Whether each step gets a new `Client`, as each call of the command does.
+    /// Whether each step gets a new `Client`, as each `dynamo get` or `dynamo put` does.
     reconnects: bool,
     /// The time at which the library wakes without a datagram. `None` between two steps.
     deadline: Option<Duration>,
-    /// Whether the network keeps the put of the present step from its node.
+    /// Whether the network holds back the put of the current step, to deliver it late.
     is_put_late: bool,
 }
 
@@ -79,19 +79,19 @@ struct Runner<'a> {
     far: u8,
     /// How many more puts may be late because of `late-puts = "on"`.
     spare_late_puts: u8,
-    /// The first datagram of each late put, with its sender. The client's repeats are lost.
+    /// The first datagram of each held-back put, with its sender. Retransmissions are dropped.
     late_puts: BTreeMap<RequestId, (SocketAddr, Datagram)>,
     run: Run,
 }
 
-/// Simulates the scenario of `model` on the model's ring. Unless the scenario pins its key, the
-/// run gives the key another name, and so any owners.
+/// Simulates the scenario of `model` on the model's ring. Unless a suffix such as `~7` pins the
+/// key, the run adds a random suffix, so that the key's owners vary between runs.
 pub(crate) fn simulate(model: &ClusterModel, seed: u64) -> Run {
     let (scenario, mut random) = (model.scenario(), Random::new(seed));
     let named = scenario.keys()[0];
     let is_pinned = scenario::stem(named) != named;
     let key = if is_pinned { named.into() } else { format!("{named}~{}", 1 + random.below(99)) };
-    // Real nodes always gossip, which the model's configuration may not do.
+    // Build a new configuration: the model's may have gossip off, but real nodes always gossip.
     let layout = model.config().founding().unwrap().current().clone();
     let config = Config::founded_on(*model.config().settings(), layout).unwrap();
     let nodes = scenario.cluster.nodes.into();
@@ -172,13 +172,13 @@ impl Runner<'_> {
         });
     }
 
-    /// Crashes the nodes of `down`, waits until the others suspect them, and returns them.
+    /// Crashes and returns the nodes of the fault `down`, and waits until their peers suspect them.
     fn take_down(&mut self) -> Vec<u32> {
         let choices = [vec![self.scenario.clone()], scenario::Down::other_choices(self.scenario)];
         let choices = Vec::from_iter(choices.iter().flatten().map(|choice| choice.faults.down));
         let chosen = self.random.one_of(&choices);
         let down = Vec::from_iter(chosen.nodes().map(|node| node as u32));
-        // The model begins with a cluster in which no message of the start is left.
+        // Let the startup messages arrive first, because the model begins with none in flight.
         self.pass(Gap { awaits_steps: false, time: SETTLING / 4 });
         if !down.is_empty() {
             down.iter().for_each(|node| self.cluster.crash(*node, false));
@@ -295,8 +295,8 @@ impl Runner<'_> {
         self.follow(client, next);
     }
 
-    /// Decides whether the write of `step` is late on its way from the client to the node. That
-    /// needs `late-puts = "on"`, or a partition that could leave this write in doubt anyway.
+    /// Decides whether the network holds back the write of `step` on its way to the node. That
+    /// needs `late-puts = "on"`, or a partition that could leave the write in doubt anyway.
     fn draw_lateness(&mut self, step: &scenario::Step) -> bool {
         if self.spare_late_puts > 0 && self.random.one_in(2) {
             self.spare_late_puts -= 1;
@@ -310,7 +310,7 @@ impl Runner<'_> {
     }
 
     fn deliver_late_puts(&mut self) {
-        // A put is late only if its client has given up.
+        // Deliver nothing while a client still waits for its held-back put: it must give up first.
         if self.clients.iter().any(|client| client.is_put_late) {
             return;
         }

@@ -1,8 +1,8 @@
-//! Plays the application behind one client of a scenario: turns each step into calls of the shipped
-//! client, and their results into the step's ending.
+//! Simulates the application behind one client of a scenario. It turns each step into calls of the
+//! client library, and their results into the step's outcome (`Ending`).
 //!
-//! The application keeps contexts and deletes as `ClientStore` does. It cannot use that type, which
-//! hides the kind of a failure and has no consistency levels.
+//! The application handles contexts and deletes in the same way as `ClientStore`. It cannot use
+//! `ClientStore`, because that type hides the kind of a failure and has no consistency levels.
 
 use crate::history::{Known, RunHistory};
 use crate::process::{Method, Returned};
