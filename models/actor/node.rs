@@ -43,7 +43,7 @@ pub(crate) enum Machine {
     Real,
     /// In a model, the checker sets these values before each step.
     Model(Ambient, Start),
-    /// In a plain `ActorModel`, the clock stands still, and the disk gives the next epoch.
+    /// In a plain `ActorModel`: the time is constant, and the next epoch is read from the disk.
     Plain,
 }
 

@@ -77,7 +77,7 @@ struct Spot {
 impl Placements {
     pub fn of(scenario: &Scenario) -> Result<Placements, ModelError> {
         let ring = &scenario.placement.ring;
-        // The order of the ids breaks ties in a layout change, and the model has another order.
+        // Node ids break ties in a layout change. The model renumbers them, so it may miss a case.
         let has_other_ties = !ring.ids.is_empty() && has_changes(scenario);
         let missed = ring.omitted + usize::from(has_other_ties);
         let mut all = Placements { scenarios: vec![scenario.clone()], missed };

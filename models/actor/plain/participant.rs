@@ -1,7 +1,7 @@
 //! The shipped [`NodeActor`] and the scripted client as one type of Stateright actor.
 //!
-//! A client takes its next request from the plan of the cluster model. Nodes come first in the
-//! numbering of actors: node `n` is actor `n`, and client `c` of a cluster of N nodes is actor N + c.
+//! A client takes its requests from the cluster model's plan. Nodes are numbered first: node `n` is
+//! actor `n`, and client `c` of a cluster of N nodes is actor N + c.
 
 use crate::message::{Msg, OwnedTimer};
 use crate::node::{NodeActor, NodeState};

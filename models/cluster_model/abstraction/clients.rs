@@ -1,21 +1,21 @@
-//! Adds the failures of requests that the real model has only while a fault is open.
+//! Adds failed requests and late puts, which the real model has only while a fault is open.
 //!
 //! **A request may fail without any effect once its node has crashed.** In the real model, a client
-//! gives up on a node between its crash and its restart. Here these two are one step (`steps.rs`),
-//! which is even skipped if it changes nothing. So the request may fail at any time after that step,
-//! or spend the crash itself, just as a lost message does (`losses.rs`). This includes the put that
-//! has an old alias of the restarted node (`rules/sessions.rs`).
+//! gives up between the node's crash and its restart. Here crash and restart are one step
+//! (`steps.rs`), which is skipped if it changes nothing. So a request may fail at any later time,
+//! or spend a crash from the budget itself, as a lost message does (`losses.rs`). This also covers
+//! a put sent to the id (*alias*) that the node had before its restart (`rules/sessions.rs`).
 //!
-//! **A late put is sent as in the real model** (`rules/late_puts.rs`). This model has each real run
-//! with late puts, for three reasons:
+//! **A late put arrives after its client has given up** (`rules/late_puts.rs`). The abstraction
+//! contains each real run with late puts, for three reasons:
 //!
-//! 1. It offers the action wherever the real model does, for no more faults. The real rule reads
-//!    which faults are open, which this model does not track. So if the scenario has a fault that
+//! 1. It offers a late put wherever the real model does, at no higher cost in faults. The real rule
+//!    reads which faults are open, which is not tracked here. So if the scenario has a fault that
 //!    stays open for a while, every put may be late for free. Otherwise the rule reads only the
-//!    `down` nodes, which are the same here, and the faults that are left, which are no fewer here.
-//! 2. The put then waits in the network as a forwarded put does. No reduction merges, hurries or
-//!    sets aside such a message, so it can arrive at each later time.
-//! 3. Its arrival is a request to its node. Like any request, it is tried after each background
+//!    `down` nodes, which are the same here, and the remaining budget, which is no smaller here.
+//! 2. The put then waits in the network as a forwarded put does. No reduction merges that message,
+//!    delivers it early or sets it aside, so it can arrive at any later time.
+//! 3. The put arrives as a request to its node. Like any request, it is tried after each background
 //!    merge (`silent.rs`), and `premises/` tests it.
 
 use super::caches::{Caches, cached};
@@ -28,7 +28,7 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_scenario::{Fault, FaultCounts, Kind};
 use smallvec::SmallVec;
 
-/// Returns `model` with the rule for late puts that the abstraction needs.
+/// Returns `model`, in which any put may be late for free if the scenario's faults can stay open.
 pub(super) fn doubting(model: &ClusterModel) -> ClusterModel {
     use Fault::{Crash, DiskLoss, FullDisk, OneWayPartition, Partition};
     let allowed = model.faults().left(FaultCounts::default());
@@ -38,8 +38,8 @@ pub(super) fn doubting(model: &ClusterModel) -> ClusterModel {
 }
 
 impl Abstraction {
-    /// Calls `meet` with the states in which a client has given up on a crashed node, in place of
-    /// one of the calls in `offered`.
+    /// Calls `meet` with each state in which a client has given up on a crashed node, instead of
+    /// sending one of the requests in `offered`.
     pub(super) fn requests_to_dead_nodes(
         &self,
         caches: &mut Caches,
@@ -47,7 +47,7 @@ impl Abstraction {
         offered: &[PackedAction],
         meet: &mut Meet<'_>,
     ) {
-        // With restored disks or lasting faults, a crashed node stays down, so the real rule applies.
+        // With restored disks or lasting faults, a crashed node stays down, as in the real model.
         if self.in_all(state, Fault::Crash) == 0 || self.restores() || self.faults_last(state) {
             return;
         }
@@ -60,7 +60,7 @@ impl Abstraction {
                     contacts.push(action.node);
                 }
             }
-            // The request fails if all nodes of one group are down.
+            // A get fails only if all its possible contacts are down. A put fails if one is.
             let group_size =
                 if self.model().tries_all_nodes(run, client) { contacts.len() } else { 1 };
             for group in contacts.chunks(group_size.max(1)) {
@@ -73,8 +73,8 @@ impl Abstraction {
         }
     }
 
-    /// Returns `state` with a crash spent for each of `nodes` that has not had one. Returns `None`
-    /// if the budget is too small.
+    /// Returns `state` after spending one crash from the budget for each of `nodes` that has not
+    /// crashed yet. Returns `None` if the budget is too small.
     fn after_crashes(
         &self,
         caches: &mut Caches,

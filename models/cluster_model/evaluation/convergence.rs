@@ -100,9 +100,9 @@ impl ClusterModel {
         !(self.config().settings().reap && is_outside(host))
     }
 
-    /// Whether no message in flight keeps the replicas from counting as agreed. A variant may send
-    /// for ever, as a failure detector does. If such a message changes a copy, the state after its
-    /// delivery shows that.
+    /// Whether all messages in flight may be ignored when testing convergence. A variant's
+    /// background messages, such as heartbeats, are ignored because they may never stop. If such a
+    /// message changes a copy, the test sees that in the state after the delivery.
     fn is_quiet(&self, state: &State) -> bool {
         let is_variant = self.variant().changes_the_protocol();
         state.network.iter().all(|sent| {

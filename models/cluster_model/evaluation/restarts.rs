@@ -1,7 +1,7 @@
 //! Restarts copies of a node, to test the code that runs at a start.
 //!
-//! A scenario allows only a few crashes. Without these copies, most states of a disk would never be
-//! followed by a start.
+//! A scenario allows only a few crashes. Without these copies, the search would never restart a
+//! node from most of the disk states that it reaches.
 
 use crate::rules::ClusterModel;
 use crate::state::Host;

@@ -97,7 +97,7 @@ impl ClusterModel {
             }
             (None, Answer::Found { .. } | Answer::NotFound { .. }) => {
                 let returned = self.read(&mut run.ghost, operation, answer, &mut answered);
-                // The library does not delete a key about which only fallbacks have answered.
+                // The client library refuses a delete if only fallbacks answered and found nothing.
                 if reads_first && answer.is_in_doubt() {
                     (Some(Phase::Returned(returned)), Some(Failure::Refused))
                 } else {
@@ -148,9 +148,9 @@ impl ClusterModel {
         self.end_step(&mut state.run, client, Some(Failure::Unanswered), ends_session);
     }
 
-    /// Abandons the current request of `client`, because `node` has crashed. The client repeats a put
-    /// while it waits, and a restarted node answers that it cannot tell what became of that put. So
-    /// the put may end as `timed-out` too, and it does if the sought outcome needs that.
+    /// Abandons the current request of `client`, because `node` has crashed. A put may end as
+    /// `timed-out` instead of unanswered: the client repeats it, and the restarted node cannot tell
+    /// whether it was applied. The model chooses `timed-out` if the sought outcome needs that.
     pub(crate) fn give_up_on_crashed(&self, state: &mut State, client: usize, node: NodeId) {
         let mut unanswered = ClientOutcome::default();
         let request = (client, state.run.clients[client].done.into());
@@ -158,8 +158,8 @@ impl ClusterModel {
         let may_be_told = self.current_put(&state.run, client).is_some() && !self.stays_down(node);
         let is_needed =
             sought_line(self.scenario()).is_some_and(|line| contradicts(&unanswered, line));
-        // A running node answers `timed-out` to a new put with its old alias (`sessions.rs`). But in
-        // the abstraction, a running node may stand for a dead one, which leaves the put unanswered.
+        // A put sent to the id (*alias*) that a node had before its restart gets `timed-out`. Not
+        // so in the abstraction, where a running node may stand for a dead one.
         let is_new = state.run.clients[client].waiting.is_none();
         let has_old_alias = is_new && state.up(node).is_some() && !self.doubts_every_put;
         let is_told = may_be_told && (is_needed || has_old_alias);

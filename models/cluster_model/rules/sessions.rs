@@ -6,13 +6,13 @@
 //! session begins with its first request. So no verdict depends on the order of the clients in the
 //! scenario's file.
 //!
-//! A client begins a new session after a request has ended in doubt. It may also do so before any
-//! put, as `dynamo put` does. That matters only if a node has forgotten the old session, so only
-//! then does the model offer [`Action::NewSession`](crate::state::Action::NewSession).
+//! A client begins a new session after a request whose result is unknown. It may also do so before
+//! any put, as `dynamo put` does. That matters only if a node has forgotten the old session, so
+//! only then does the model offer [`Action::NewSession`](crate::state::Action::NewSession).
 //!
-//! A client also addresses each put to an *alias* of the node, which a crash changes. The first put
-//! after the restart may thus end as `timed-out`, without any effect. No property can tell that from
-//! a put to the dead node, so the model has it only if the scenario asks about outcomes.
+//! A client addresses each put to an *alias*: a second id of the node, which a crash changes. So
+//! the first put after a restart may end as `timed-out`, without any effect. To a property, this
+//! looks like a put to a dead node, so it is modelled only if the scenario asks about outcomes.
 
 use super::ClusterModel;
 use crate::state::plan::{first_session_above, request_id};
@@ -36,7 +36,7 @@ impl Client {
 }
 
 impl ClusterModel {
-    /// Notes which clients may know an old alias of `node`, which has just restarted.
+    /// Records which clients may still use the id (*alias*) that `node` had before this restart.
     pub(super) fn note_stale_aliases(&self, state: &mut State, node: NodeId) {
         if self.scenario().outcomes.is_empty() && !self.seeks_outcome() {
             return;
@@ -54,7 +54,7 @@ impl ClusterModel {
     /// is still unused gets a higher id for it, because that session has not begun yet.
     pub(super) fn note_forgotten_sessions(&self, state: &mut State, node: NodeId) {
         let latest = latest_session(state);
-        // A node that finds out only later that its disk is a backup forgets the sessions then.
+        // A node unaware that its disk was restored forgets these sessions once it finds out.
         let forgotten = if self.faults().hides_restores() {
             Some(latest)
         } else {

@@ -1,11 +1,11 @@
 //! Random walks through the model, which find long counterexamples fast. Each walk is a real run,
 //! so it can refute a property, but never show that one holds.
 //!
-//! Uniform choices would rarely keep a message back for long, and would spend the faults on the
-//! first request. So each walk first draws its own *temper*:
+//! Uniform choices would rarely delay a message for long, and would spend the faults on the first
+//! request. So each walk first draws its own random biases, its *temper*:
 //!
 //! - which messages are slow: single ones, those to some nodes, or those on some links;
-//! - how eager each kind of action is;
+//! - a factor for the weight of each kind of action (its *eagerness*);
 //! - how many requests end before the first fault.
 
 use crate::model::query::names;
@@ -21,19 +21,19 @@ use dynamo_scenario::{Fault, FaultCounts, Kind, Property};
 pub const MOST_STATES_AHEAD: usize = 20_000;
 
 const LONGEST_WALK: u64 = 300;
-/// Once the clients have finished and no message is in flight, one in this many steps ends the walk.
+/// With all clients finished and the network empty, each step ends the walk with odds of 1 in this.
 const PATIENCE: u64 = 8;
 
 /// The weight of a message that is not slow.
 const PROMPT: u64 = 1 << 20;
 /// The weight of a slow message.
 const SLOW: u64 = 16;
-/// The least weight of an action that ends a fault or repairs its traces. A walk multiplies this
-/// weight and the next two by its eagerness for the kind of action.
+/// The base weight of an action that ends a fault or repairs its damage. A walk multiplies
+/// `REPAIR`, `FAULT` and `ORDINARY` by a random factor for each kind of action (`eagerness`).
 const REPAIR: u64 = 1;
-/// The least weight of a fault.
+/// The base weight of a fault.
 const FAULT: u64 = 128;
-/// The least weight of any other action, such as a request or a timeout.
+/// The base weight of any other action, such as a request or a timeout.
 const ORDINARY: u64 = 512;
 
 /// The model `whole`, with the probabilities of its actions.
@@ -55,7 +55,7 @@ impl Temper {
         fingerprint(&(self.0, topic)) % count
     }
 
-    /// Draws one of the first `levels` powers of 8 for `kind`.
+    /// Draws the factor for the weight of `kind`: one of the first `levels` powers of 8.
     fn eagerness(self, kind: Kind, levels: u64) -> u64 {
         8_u64.pow(self.draws(("eagerness", kind as u8), levels) as u32)
     }
@@ -84,7 +84,7 @@ impl Walker<'_> {
     }
 
     /// Whether the message of `action` is slow in this walk. Between an eighth and a half of the
-    /// messages are, but responses only in a quarter of the walks.
+    /// messages are slow. Responses can be slow in only a quarter of the walks.
     fn is_slow(&self, temper: Temper, action: PackedAction) -> bool {
         let sent = self.whole.envelope(action.number);
         if sent.message.is_answer() && temper.draws("responses", 4) > 0 {
@@ -146,7 +146,7 @@ impl Space for Walker<'_> {
         }
         let is_calm = !have_all_ended && ended < temper.calm_requests();
         let actions = self.actions(state);
-        // All actions of one kind share its weight, except that each message has its own.
+        // Actions of one kind split that kind's weight. Each delivery or loss gets the full weight.
         let mut rivals = [0; KINDS];
         for action in &actions {
             rivals[action.kind as usize] += 1;

@@ -11,7 +11,7 @@ use dynamo_protocol::store::{RecordKey, Store as _};
 use std::sync::Arc;
 
 /// Returns the events of the variant in the step `action`, which leads from `before` to `after`.
-/// `did` has the node that has run, and its effects.
+/// `did` holds the node that took the step, and that node's effects.
 pub(super) fn events(
     model: &ClusterModel,
     (before, action, after): (&State, &Action, &State),
@@ -62,7 +62,7 @@ pub(super) fn timer_text(host: &Host, timer: Timer, numbering: &Numbering) -> Op
 }
 
 impl ClusterModel {
-    /// Returns the place and the message of the variant's panic in `action`, if it panics.
+    /// Returns the source location and the message of the variant's panic in `action`, if any.
     pub fn panic_in(&self, before: &State, action: &Action) -> Option<Arc<str>> {
         let watch = &mut |_, _: &_| {};
         let mut driver = Driver::cached(watch);

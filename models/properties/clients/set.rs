@@ -21,9 +21,9 @@ pub(super) struct Set {
     /// `false` for a remove, and its line in the history.
     open: BTreeMap<u64, (Name, bool, u64)>,
     sessions: BTreeMap<Name, Session>,
-    /// The elements that a read must return, because no remove so far can have undone their last add.
-    /// A read need not look at an
-    /// element that it does not return, unless the element is here, or its session watches it.
+    /// The elements that a read must return, because no remove so far can have undone their last
+    /// add. The checker tests a read only on these elements, on those that the read returned, and
+    /// on those in its session's `watched`.
     expected: BTreeSet<Name>,
 }
 
@@ -31,8 +31,8 @@ pub(super) struct Set {
 struct Session {
     known: BTreeMap<Name, Known>,
     /// The elements whose absence from this session's next read may violate `monotonic-reads`. An
-    /// element leaves the set once an acknowledged remove was open at its `Known::seen`, because that
-    /// remove explains every later absence.
+    /// element leaves this set if an acknowledged remove was in progress at the time `Known::seen`.
+    /// Such a remove explains every later absence.
     watched: BTreeSet<Name>,
 }
 

@@ -77,7 +77,7 @@ impl GossipSteps {
         })
     }
 
-    /// Returns the place for the result of `action` in the node state `listener`.
+    /// Returns the cache entry for the result of `action` in the node state `listener`.
     pub(super) fn known_step(&mut self, listener: u32, action: PackedAction) -> &mut Option<Step> {
         let count = &mut self.slot_counts[usize::from(action.node)];
         let slot = self.slots.answer(key([action.number, action.kind as u32, 0, 0]), || {

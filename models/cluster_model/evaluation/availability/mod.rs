@@ -168,7 +168,7 @@ impl ClusterModel {
             violated: Violated::default(),
         };
         self.arriving(state, down).for_each(|hashed| configuration.put_in_flight(hashed));
-        // A running peer answers its next heartbeat, so no request may rely on its silence.
+        // End the suspicion of each running peer, because it would answer its next heartbeat.
         for node in state.nodes.iter().filter_map(|host| host.up()) {
             for &peer in node.silent().iter().filter(|peer| !is_down(**peer)) {
                 let retry = Event::Timer(Timer::Retry(peer));
