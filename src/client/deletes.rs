@@ -12,9 +12,9 @@ impl Put {
 }
 
 impl Client {
-    /// Like [`Client::put_all_while`], but first gets the key of each delete that has no context,
-    /// and gives the delete the context of that get. That delete is not sent if the get fails, or
-    /// leaves nothing to delete.
+    /// Like [`Client::put_all_while`], but a delete without a context first gets its key, and uses
+    /// the context of that get. Such a delete is not sent if the get fails or finds nothing to
+    /// delete.
     pub(super) fn read_and_put_all(
         &mut self,
         puts: &[&Put],

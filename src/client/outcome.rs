@@ -64,16 +64,16 @@ impl Read {
         }
     }
 
-    /// Whether a delete that begins with this read writes nothing. That is so if the key has dotted
-    /// versions, and neither a value nor a tombstone.
+    /// Whether a delete can skip its write after this read. That is so if the key has dotted
+    /// versions, an owner has answered, and the read found neither a value nor a tombstone.
     pub fn leaves_nothing_to_delete(&self) -> bool {
         let Read::NotFound { deletes, context, replicas } = self.clone() else { return false };
         Answer::NotFound { deletes, context, replicas }.leaves_nothing_to_delete()
     }
 }
 
-/// Returns the values that a key with these `siblings` holds, in the order of their request ids. More
-/// than one value is a conflict. A tombstone is no value, and hides none. A put that was applied
+/// Returns the values among `siblings`, in the order of their request ids. More than one value is a
+/// conflict. Tombstones are skipped, and do not hide concurrent values. A put that was applied
 /// twice counts once.
 pub fn values_among<'a>(siblings: impl IntoIterator<Item = &'a Written>) -> Vec<&'a Value> {
     let distinct = BTreeSet::from_iter(siblings);

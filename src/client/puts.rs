@@ -86,9 +86,9 @@ impl Client {
     }
 
     /// Deletes a key: a put of a tombstone. With the context from an earlier get, it removes the
-    /// versions that this get returned. Without a context, it gets the key first, and removes all
-    /// that it finds. If that [leaves nothing to delete](super::Read::leaves_nothing_to_delete), it writes
-    /// nothing, and returns the replicas of the get.
+    /// versions that this get returned. Without a context, it does such a get first. If that get
+    /// [leaves nothing to delete](super::Read::leaves_nothing_to_delete), the delete writes
+    /// nothing, and returns the replicas that answered the get.
     ///
     /// # Errors
     /// As [`Client::put`]. If the get fails, the delete is not applied.

@@ -70,9 +70,9 @@ pub(crate) const ACKNOWLEDGED_AHEAD: u16 = 256;
 /// datagram only to peers that set it.
 pub(crate) const SHARES: u64 = 1 << 63;
 
-/// A sender sets this bit in every message id, too. A node of release 0.2.0 heeds the addressee of a
-/// frame only if its id has both bits (`endpoint/addressee.rs`). Without them, that node could apply
-/// a put that another node has applied already.
+/// A sender sets this bit in every message id, too. A node of release 0.2.0 checks that a frame is
+/// meant for it (`endpoint/addressee.rs`) only if the id has this bit and `SHARES`. Without that
+/// check, the node could apply a put that another node has applied already.
 pub(super) const OUTLINES: u64 = 1 << 62;
 
 /// The maximum number of frames in one datagram. This limits traffic amplification: one forged

@@ -103,7 +103,7 @@ pub const DISK_FULL: &str = "disk-full";
 pub const LOST_DISK: &str = "lost-disk";
 
 /// The name of a counter that appears in answers to [`Digests::Layout`] whenever [`LOST_DISK`] does
-/// not. If it is missing, `dynamo export` assumes a lost disk. Clients of release 0.2.0 do that too.
+/// not. Without this counter, `dynamo export` and clients of release 0.2.0 assume a lost disk.
 pub const KEPT_DISKS: &str = "kept-disks";
 
 /// The name of a counter that appears in a node's status while it reaches too few nodes for its

@@ -114,7 +114,7 @@ impl Subtree {
                 if hash.is_none() && is_leaf(self.count, LEAF_MAX, &path) {
                     let mut all = Leaf::default();
                     self.copy_into(&mut all);
-                    // The clone has no spare capacity, so that a removal takes no more memory.
+                    // Clone to drop the spare capacity, so that a removal never uses more memory.
                     self.content = Content::Leaf(all.clone());
                 }
             }

@@ -95,9 +95,9 @@ impl Answer {
             if deletes.is_empty() && replicas.are_fallbacks())
     }
 
-    /// Whether a delete that begins with this get is done without a write. With dotted versions, a
-    /// tombstone removes only what the get has found. A tombstone that the get has found is written
-    /// again, because fewer than W replicas may have it.
+    /// Whether a delete can skip its write after this get: an owner answered, and the get found
+    /// nothing. With dotted versions, a tombstone would then remove nothing. If the get found a
+    /// tombstone, the delete does write, because fewer than W replicas may have that tombstone.
     pub fn leaves_nothing_to_delete(&self) -> bool {
         matches!(self, Answer::NotFound { deletes, context: Context::Dotted(_), replicas }
             if deletes.is_empty() && !replicas.are_fallbacks())

@@ -19,7 +19,7 @@ use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use serde::{Deserialize, Serialize};
 
-/// The memory of the shipped protocol. It borrows from a running node, and owns what it has decoded.
+/// The memory of a node without a variant. Fields are borrowed to encode, and owned after decoding.
 #[derive(PartialEq, Eq, Hash, Serialize, Deserialize)]
 struct Memory<'a> {
     base: BaseMemory<'a>,
@@ -32,7 +32,7 @@ struct Memory<'a> {
 }
 
 impl<S: ?Sized> Node<S> {
-    /// Returns the memory of the shipped protocol, and that of the node's variant.
+    /// Returns the state that a crash loses: that of the standard protocol, and that of a variant.
     fn volatile(&self) -> (Memory<'_>, &Protocol) {
         // The pattern names every field, so that a new field does not compile until it is added.
         let Node { base, requests, refiller, reaper, change, check, witness, protocol } = self;

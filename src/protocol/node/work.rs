@@ -1,4 +1,4 @@
-//! The kinds of work that a node can have unfinished. Each mechanism reports its own.
+//! The kinds of unfinished work in a node. Each mechanism of the node reports its own work.
 
 use crate::ids::NodeId;
 use crate::ids::RequestId;

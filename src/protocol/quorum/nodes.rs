@@ -1,4 +1,4 @@
-//! A set of nodes that allocates nothing for up to three of them. Each request builds such sets.
+//! A set that holds up to three nodes without allocating, because every request builds such sets.
 
 use crate::ids::NodeId;
 use alloc::collections::BTreeSet;

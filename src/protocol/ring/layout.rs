@@ -69,8 +69,8 @@ impl Layout {
         Layout::with_owners(strategy, n, members, owners)
     }
 
-    /// Creates a layout in which `owners` has the first owner of each partition, as
-    /// [`Layout::owners`] returns them.
+    /// Creates a layout with the given placement. `owners` lists the first owner of each partition,
+    /// in the format of [`Layout::owners`].
     pub fn with_owners(
         strategy: Strategy,
         n: u8,

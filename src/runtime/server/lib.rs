@@ -12,7 +12,7 @@
 //! | `delays`, `timers` | how long the core's delays are, and which timers run |
 //! | `gossip` | when to gossip, and with which peer |
 //! | `admission` | which requests are refused under load, and how long bulk work waits |
-//! | `memory` | how a node divides its memory, and which writes it refuses when that is short |
+//! | `memory` | how a node divides its memory, and which writes it refuses when memory runs low |
 //! | `metrics` | all metrics for Prometheus |
 //! | `admin` | what an operator concludes from the status of all nodes |
 //! | `storage` | the storage engine: a write-ahead log |

@@ -1,18 +1,18 @@
-//! Divides a node's memory, and decides which writes the node refuses when its keys fill their part.
+//! Divides a node's memory, and decides which writes the node refuses when memory runs low.
 //!
-//! All keys stay in memory, and a failed allocation aborts the process. So the node counts the bytes
-//! of its keys, and keeps a *reserve* free of them. The send queues, the requests in flight and the
-//! next batch of writes live in the reserve. The cache for gets takes only what the keys leave free.
+//! All keys stay in memory, and a failed allocation aborts the process. So the node counts the
+//! bytes of its keys, and keeps a *reserve* for the send queues, the requests in flight and the
+//! next batch of writes. The cache for gets takes only memory that the keys could use but do not.
 //!
-//! | counted bytes | the node accepts |
+//! | the keys use | the node accepts |
 //! |---|---|
-//! | outside the reserve | all writes |
-//! | up to an eighth into the reserve | writes to the keys that it has |
-//! | up to a quarter into the reserve | deletes of these keys |
+//! | none of the reserve | all writes |
+//! | up to 1/8 of the reserve | writes to the keys that it already stores |
+//! | up to 1/4 of the reserve | deletes of the keys that it already stores |
 //!
-//! A delete takes memory until its tombstone is reaped, and then frees more than it took. Tombstones
-//! may always take a sixteenth of the reserve, even if the budget has shrunk. So a delete that does
-//! not fit succeeds after the next reaping.
+//! A delete takes memory until its tombstone is removed (*reaped*), and then frees more than it
+//! took. The node accepts deletes while its tombstones take less than 1/16 of the reserve, even if
+//! its budget has shrunk. So a refused delete can succeed after the next reaping.
 
 use crate::storage::records::{OBJECT_TAG, TOMBSTONE_TAG, spell};
 use dynamo_protocol::door::Input;
@@ -29,13 +29,13 @@ const MAX_RESERVE_BYTES: u64 = 256 * MIB;
 const MIN_QUEUE_BYTES: u64 = 8 * MIB;
 const MAX_CACHE_BYTES: u64 = 32 * MIB;
 
-/// The memory of one entry of the log's index without its name, in a B-tree that is half empty.
+/// The bytes of one entry in the log's index (a half-empty B-tree), without the record's name.
 const ENTRY_BYTES: u64 = 120;
 /// The memory of one entry of a Merkle tree without its key.
 const LEAF_ENTRY_BYTES: u64 = 40;
 
-/// Returns the memory that a node needs for a record whose name has `name_bytes`. An object also has
-/// an entry in a Merkle tree, whose leaves double when they grow.
+/// Returns the memory for a record whose name is `name_bytes` long. An object also has an entry in
+/// a Merkle leaf. A leaf doubles its capacity when it grows, so that entry counts 1.5 times.
 fn cost(name_bytes: usize, is_object: bool) -> u64 {
     let name = name_bytes as u64;
     let in_tree = if is_object { (LEAF_ENTRY_BYTES + name) * 3 / 2 } else { 0 };
@@ -47,12 +47,12 @@ fn cost(name_bytes: usize, is_object: bool) -> u64 {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Counted {
     pub bytes: u64,
-    /// The part of `bytes` that lists the tombstones.
+    /// The part of `bytes` that the records of tombstones take.
     pub(crate) tombstone_bytes: u64,
 }
 
 impl Counted {
-    /// Counts a record that is new or, if `exists` is false, has been removed.
+    /// Adds the memory of a new record. If `exists` is false, subtracts that of a removed record.
     pub fn count(&mut self, name: &RecordKey, exists: bool) {
         let mut bytes = Vec::new();
         spell(name, |part| bytes.extend(part));
@@ -84,7 +84,7 @@ impl Budget {
         (self.bytes / 4).clamp(MIN_RESERVE_BYTES, MAX_RESERVE_BYTES).min(self.bytes / 2)
     }
 
-    /// The counted bytes up to which the node accepts new keys.
+    /// The memory for keys: the budget without the reserve. Above it, the node refuses new keys.
     pub fn key_bytes(self) -> u64 {
         self.bytes - self.reserve_bytes()
     }
@@ -94,22 +94,23 @@ impl Budget {
         (self.bytes / 8).clamp(MIN_QUEUE_BYTES, QUEUE_BYTES as u64) as usize
     }
 
-    /// The size at which the node commits its pending writes. It is a small part of the reserve,
-    /// because compaction adds the records that it moves to the same batch.
+    /// The node commits its pending writes once they exceed this many bytes. The limit is far below
+    /// the reserve, because the batch grows further: compaction adds the live records that it
+    /// copies from old log files. The whole batch must fit into the reserve.
     pub fn batch_bytes(self) -> usize {
         self.queue_bytes() / 8
     }
 
-    /// The limit of the cache for gets, beside keys of `counted` bytes.
+    /// The size limit of the cache for gets, when the keys take `counted` bytes.
     pub fn cache_bytes(self, counted: u64) -> u64 {
         (self.key_bytes().saturating_sub(counted) / 2).min(MAX_CACHE_BYTES)
     }
 
-    /// Returns the writes that fit beside the `counted` records. `before` is the previous result.
+    /// Returns which writes fit in addition to `counted`. `before` is the previous result.
     pub fn headroom(self, counted: Counted, before: Headroom) -> Headroom {
         let (keys, eighth) = (self.key_bytes(), self.reserve_bytes() / 8);
-        // A node that refuses new keys needs a margin to accept them again, because the measured
-        // budget varies a little.
+        // Hysteresis: after refusing new keys, accept them again only at `margin` below the limit.
+        // The measured budget varies a little, so the result would otherwise flip back and forth.
         let margin = if before == Headroom::AllWrites { 0 } else { eighth / 2 };
         match counted.bytes.checked_sub(keys - margin) {
             None => Headroom::AllWrites,
@@ -155,8 +156,7 @@ fn writes_only(input: &Input, test: impl Fn(&Key) -> bool) -> bool {
     }
 }
 
-/// Whether the input only deletes data: it is a delete request, its replication, or a message that
-/// carries only tombstones.
+/// Whether `input` is a delete request, its replication, or a message with only tombstones.
 pub fn only_deletes(input: &Input) -> bool {
     match input {
         Input::Client { request, .. }

@@ -66,7 +66,7 @@ impl LogFiles {
             let (bytes, is_whole) = self.read_what_is_readable(last, piece);
             is_whole.then_some(bytes)
         };
-        // Keep only hashes of the first read, so that a start needs no memory for the whole file.
+        // Keep only hashes of the first read, so that the whole file need not fit into memory.
         let hasher = RandomState::new();
         let hashes = pieces(0..length).map(|piece| Some(hasher.hash_one(read(piece)?)));
         let Some(hashes) = hashes.collect::<Option<Vec<_>>>() else { return Ok(false) };

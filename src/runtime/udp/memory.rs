@@ -1,16 +1,16 @@
-//! Measures a node's budget of memory, which [`dynamo_server::memory`] divides.
+//! Measures how much memory a node may use (its *budget*). [`dynamo_server::memory`] divides it.
 //!
-//! The node decides by the bytes that it counts. The system's figure is only a last guard, for
-//! memory that other processes have taken or that the count has missed.
+//! The node refuses writes based on its own count of its keys' bytes. The free memory that the
+//! system reports is only a safety net, in case other processes take memory or the count is low.
 
 use dynamo_server::memory::{Budget, Counted, Headroom};
 use std::path::Path;
 
-/// With less memory left in the system, the node accepts only deletes. The limit is higher if a
-/// quarter of the node's reserve is more.
+/// The node accepts only deletes if the system has less free memory than this, or less than a
+/// quarter of the node's reserve (see `guard_bytes`).
 const MIN_LEFT_BYTES: u64 = 16 << 20;
 
-/// A smaller budget is used without huge pages, which would take about 25 MiB that no count shows.
+/// Below this budget, the node turns off huge pages. They take about 25 MiB of uncounted memory.
 #[cfg(target_os = "linux")]
 const HUGE_PAGES_FROM_BYTES: u64 = 1 << 30;
 
@@ -45,7 +45,7 @@ impl MemoryWatch {
         if let Some(memory) = memory {
             #[cfg(target_os = "linux")]
             if self.budget == Budget::UNKNOWN && memory.used + memory.left < HUGE_PAGES_FROM_BYTES {
-                // Ignore an error: the node then only reaches its last guard sooner.
+                // Ignore an error: with huge pages, the node only refuses writes a little sooner.
                 let _ = rustix::thread::disable_transparent_huge_pages(true);
             }
             (self.budget, self.left) = (Budget { bytes: memory.used + memory.left }, memory.left);
@@ -57,7 +57,7 @@ impl MemoryWatch {
         MIN_LEFT_BYTES.max(self.budget.reserve_bytes() / 4)
     }
 
-    /// Decides which writes fit beside the `counted` records, and logs a change.
+    /// Decides which writes fit in addition to `counted`, and logs when that decision changes.
     pub(super) fn count(&mut self, counted: Counted) {
         let guard = self.guard_bytes();
         let by_system = if self.left < guard / 4 {

@@ -84,8 +84,8 @@ impl Room {
         (self.is_full || self.lacks_memory()).then_some(looked + LOOK_EVERY)
     }
 
-    /// Compares the keys with the budget of memory. Also measures that budget and the free space, if
-    /// the last measurement is old enough.
+    /// Decides which writes still fit into memory. Also measures the memory budget and the free
+    /// disk space again, if the last measurement is older than `LOOK_EVERY`.
     pub(super) fn look(&mut self, folder: &Path, log: &Log<LogFiles>) {
         self.memory.count(log.memory());
         if self.looked.is_some_and(|looked| looked.elapsed() < LOOK_EVERY) {

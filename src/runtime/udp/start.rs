@@ -134,7 +134,7 @@ fn attempt(
     Ok(started)
 }
 
-/// Returns the start of a server on a real data folder, without secrets and without a socket.
+/// Builds the `Boot` of a server on a real data folder. `secrets` and `socket` are left `None`.
 pub fn boot(
     config: &NodeConfig,
     protocol: Arc<Config>,

@@ -8,7 +8,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Makes the allocator give the memory that the program has freed back to the operating system.
 pub fn release() {
-    // By default, the allocator gives back only whole huge pages, of which few are ever empty.
+    // By default, the allocator returns only completely free huge pages, and those are rare.
     const SPLIT_HUGE_PAGES: std::ffi::c_long = 1;
     mimalloc::option_set(mimalloc::sys::mi_option_allow_thp, SPLIT_HUGE_PAGES);
     mimalloc::collect(true);

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
-/// [`taken`] reuses a measurement for this long. A measurement costs as much as exploring several
-/// states, and a small search asks after every few of them.
+/// [`taken`] reuses a measurement for this long. The model checker calls it every few states, and
+/// one measurement takes as long as exploring several states.
 const FRESH_FOR: Duration = Duration::from_millis(5);
 
 static LATEST: Latest = Latest(Mutex::new(None));
@@ -34,7 +34,7 @@ impl Latest {
 /// Returns the resident memory of this process in bytes, as measured within the last few
 /// milliseconds and after the last [`release`].
 pub fn taken() -> Option<u64> {
-    // A page in a browser has neither this figure nor a clock.
+    // A browser offers neither the memory usage nor the clock that `Instant` needs.
     if cfg!(target_family = "wasm") {
         return None;
     }
@@ -50,7 +50,6 @@ fn resident() -> Option<u64> {
     Some(system.process(me)?.memory())
 }
 
-/// Returns the resident memory of this process, in bytes.
 #[cfg(not(target_os = "macos"))]
 fn resident() -> Option<u64> {
     kibibytes(&read_to_string("/proc/self/status").ok()?, "VmRSS:")
@@ -67,8 +66,7 @@ pub struct Memory {
 }
 
 impl Memory {
-    /// Measures the memory. `root` is the folder that contains `proc` and `sys`. It is `/`, except
-    /// in tests.
+    /// Measures the memory. `root` contains `proc` and `sys`. It is `/`, except in tests.
     pub fn of_process(root: &Path) -> Option<Memory> {
         let status = read_to_string(root.join("proc/self/status")).unwrap_or_default();
         let size = |name: &str| kibibytes(&status, name).unwrap_or(0);
@@ -86,12 +84,14 @@ impl Memory {
     }
 }
 
-/// Under a limit of its own, the process lets its allocator reserve areas of this size.
+/// Under a `ulimit`, the allocator reserves memory from the system in *areas* of this size.
 pub const AREA_BYTES: u64 = 32 << 20;
 
-/// Returns how much of its own `limit` the process can fill. Such a limit also counts what the allocator
-/// has only reserved. The allocator begins with two areas, and needs room for two to align a new one.
-/// Memory outside its areas is used so badly that the process would soon abort.
+/// Returns how many bytes the process can fill under a `ulimit` of `limit` bytes. Normally that is
+/// `limit` minus two areas, because the allocator needs room for two areas to align a new one.
+/// Without that room it maps single pages, wastes memory, and the process soon aborts. `at_first`
+/// is the result for a small `limit`: the two areas that the allocator reserves at the start, but
+/// at most `limit` minus one area.
 fn usable(limit: u64) -> u64 {
     let at_first = limit.saturating_sub(AREA_BYTES).min(2 * AREA_BYTES);
     limit.saturating_sub(2 * AREA_BYTES).max(at_first)
@@ -102,7 +102,7 @@ pub fn has_own_limit() -> bool {
     own_limits(Path::new("/")) != [None; 2]
 }
 
-/// A hook that the program can set, for [`release`].
+/// The function that [`release`] calls. The program sets it, because it chooses the allocator.
 pub static RELEASE: OnceLock<fn()> = OnceLock::new();
 
 /// Makes the allocator return freed memory to the system, which counts it as used until then.
@@ -129,7 +129,7 @@ fn in_system(root: &Path) -> Option<u64> {
     Some(groups.filter_map(|group| left_in(&group)).fold(machine, u64::min))
 }
 
-/// Returns the process's limits on its address space and on its data.
+/// Returns the limits `ulimit -v` (address space) and `ulimit -d` (data), in bytes.
 fn own_limits(root: &Path) -> [Option<u64>; 2] {
     let limits = read_to_string(root.join("proc/self/limits")).unwrap_or_default();
     ["Max address space", "Max data size"].map(|name| {
@@ -155,7 +155,7 @@ fn folders(root: &Path, line: &str) -> Vec<PathBuf> {
 
 fn left_in(group: &Path) -> Option<u64> {
     let number = |name: &str| read_to_string(group.join(name)).ok()?.trim().parse::<u64>().ok();
-    // Above `memory.high` the kernel slows the process down, and without swap that never ends.
+    // `memory.high` is a limit too: above it, the kernel throttles a process without swap forever.
     let limits = ["memory.max", "memory.high", "memory.limit_in_bytes"];
     let limit = limits.into_iter().filter_map(number).min()?;
     let usage = number("memory.current").or_else(|| number("memory.usage_in_bytes"))?;

@@ -29,14 +29,14 @@ pub fn write(path: &Path, content: &[u8]) -> io::Result<()> {
     open(path, File::options().write(true).create(true).truncate(true))?.write_all(content)
 }
 
-/// Replaces `path` atomically and durably, so that a crash or a full disk leaves its old content. A
-/// new file is for its owner only. An existing one keeps its owner, its group and its mode.
+/// Replaces `path` atomically and durably: a crash or a full disk leaves the old content. Only the
+/// owner can access a new file. An existing file keeps its group, mode and, if possible, owner.
 pub fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
     let folder = path.parent().filter(|folder| *folder != Path::new("")).unwrap_or(Path::new("."));
     let mut fresh = tempfile::NamedTempFile::new_in(folder)?;
     #[cfg(unix)]
     if let Ok(old) = std::fs::metadata(path) {
-        // Only root can give a file away. Another user keeps at least the group.
+        // Only root can set another user as the owner. If that fails, keep at least the group.
         fchown(&fresh, Some(old.uid()), Some(old.gid()))
             .or_else(|_| fchown(&fresh, None, Some(old.gid())))
             .map_err(|_| {
@@ -50,9 +50,9 @@ pub fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
     if cfg!(unix) { File::open(folder)?.sync_all() } else { Ok(()) }
 }
 
-/// Fails if every user of this machine may read or change `file`, which holds secrets, a password or
-/// a private key. A folder that keeps the other users out is enough. The file's group may have access,
-/// because containers receive their secrets that way.
+/// Fails if every user of this machine may read or change `file`, which holds a secret. The check
+/// passes if a parent folder keeps other users out. The file's group may have access, because
+/// containers receive their secrets that way.
 pub fn check_secrets(file: &Path) -> Result<()> {
     #[cfg(unix)]
     if let Ok(real) = file.canonicalize() {

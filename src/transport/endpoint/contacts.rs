@@ -1,5 +1,5 @@
 //! Records what an endpoint knows about the process at each remote address (a *contact*): whether
-//! it belongs to this cluster, and whether it addresses its frames.
+//! it belongs to this cluster, and whether its frames name the receiving node (`addressee.rs`).
 
 use super::Endpoint;
 use super::addressee::is_addressed;
@@ -19,7 +19,7 @@ pub(super) struct Contact {
 }
 
 impl Contact {
-    /// Learns from `message`, the id of a frame that the contact has sent.
+    /// Records whether `message`, the id of a frame from this contact, names the receiving node.
     pub(super) fn learn(&mut self, message: u64) {
         self.addresses_frames |= is_addressed(message);
     }

@@ -42,7 +42,7 @@ use serde::{Deserialize, Serialize};
 /// The size in bytes of each value that the model checker writes, such as `v1`.
 const MODEL_VALUE_BYTES: usize = 2;
 
-/// The part of a node's memory that [`Base`] holds. Each field is the one of `Base` with that name.
+/// The fields of [`Base`] that a crash loses. `Base` documents them under the same names.
 #[derive(PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct BaseMemory<'a> {
     id: NodeId,
@@ -263,7 +263,7 @@ impl<S: ?Sized> Base<S> {
         effects
     }
 
-    /// Returns this layer's part of the node's memory.
+    /// Returns the fields that a crash loses, for comparing, hashing and encoding the node.
     pub(crate) fn memory(&self) -> BaseMemory<'_> {
         // The pattern names every field, so that a new field does not compile until it is added.
         // `rings` follows from the store, and `effects` is empty between inputs.

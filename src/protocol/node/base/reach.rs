@@ -39,13 +39,13 @@ impl Base {
         })
     }
 
-    /// Returns how many replicas this node reaches in `ring` and how many `request` needs, if it
-    /// reaches too few.
+    /// Returns `(reachable, needed)` numbers of replicas if this node reaches too few in `ring` for
+    /// `request`. Returns `None` otherwise.
     fn shortfall(&self, ring: &Ring, request: &Request) -> Option<(u8, u8)> {
         let (quorum, is_put) = (self.quorum(request), request.operation != Operation::Get);
         let level = quorum.level().unwrap_or_default();
-        // `can_meet` refuses a put with an explicit number of replicas, and names its level as the
-        // cause.
+        // Leave a put whose consistency level sets the number of replicas to `can_meet`. If too few
+        // are reachable, the refusal then names the level as the cause.
         if is_put && level.replicas.is_some() {
             return None;
         }

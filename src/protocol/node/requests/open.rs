@@ -1,8 +1,8 @@
-//! The table of a node's open requests. Every access passes this file, so the model checker can
-//! tell whether a step has read another request than its own.
+//! The table of a node's open requests. Every access goes through this file, so the model checker
+//! can tell whether a step has read any request other than the one that it handles.
 //!
-//! The core is deterministic. A step that has read no other request therefore has the same result
-//! beside any other requests, unless they reach the limits of [`Open::is_full`].
+//! The core is deterministic. So a step that has read no other request has the same result
+//! whichever other requests are open. The exception is a full table ([`Open::is_full`]).
 
 use super::Pending;
 use crate::ids::RequestId;
@@ -22,7 +22,7 @@ pub(super) struct Open {
     /// checks it against a limit.
     #[serde(skip)]
     bytes: usize,
-    /// Is set only while the model checker watches a step, and is no part of the node's state.
+    /// Records which requests a step accesses. Only the model checker sets it. Not node state.
     #[serde(skip)]
     watch: Option<Arc<Watch>>,
 }
@@ -108,7 +108,7 @@ impl Hash for Open {
     }
 }
 
-/// Begins to watch whether `node` reads or changes another open request than `own`.
+/// Starts to record whether `node` reads or changes any open request other than `own`.
 pub fn watch_requests(node: &mut Node, own: Option<RequestId>) {
     let watch = Watch { own, has_read_others: AtomicBool::new(false) };
     node.requests.open.watch = Some(Arc::new(watch));
@@ -116,7 +116,7 @@ pub fn watch_requests(node: &mut Node, own: Option<RequestId>) {
 
 /// Ends the watch of [`watch_requests`], and returns whether `node` has touched another request.
 pub fn has_read_other_requests(node: &mut Node) -> bool {
-    // A node that has lost the watch has replaced the whole table, with all its requests.
+    // If the watch is gone, the step has replaced the whole table, and so touched every request.
     let watch = node.requests.open.watch.take();
     watch.is_none_or(|watch| watch.has_read_others.load(Ordering::Relaxed))
 }

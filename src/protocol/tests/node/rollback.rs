@@ -148,7 +148,7 @@ fn a_restarted_node_serves_in_doubt_if_a_neighbour_stays_silent() {
     assert!(n0.node.is_refilling());
 }
 
-/// The answer of n2 is only late, or the query was lost. Its other messages prove nothing.
+/// n2 sends other messages, but its answer about n0's disk may be late or lost. So n0 asks again.
 #[test]
 fn a_neighbour_that_talks_but_has_not_answered_is_asked_again() {
     let mut n0 = in_doubt();

@@ -125,14 +125,14 @@ impl Admission {
         }
     }
 
-    /// Limits the bytes in progress for a node whose send queue has `queue_bytes`.
+    /// Scales the byte limit of large requests to the size of the send queue, `queue_bytes`.
     pub(crate) fn within(mut self, queue_bytes: usize) -> Admission {
         self.large.max_bytes = (queue_bytes / 4).clamp(MAX_OBJECT_BYTES, large::MAX_BYTES);
         self
     }
 
-    /// Whether open requests that hold `open_bytes` of objects leave room for another request. The
-    /// size of a get's object is unknown when the get is admitted, so `large.rs` alone is not enough.
+    /// Whether another request fits while the open requests hold `open_bytes` of objects. The limit
+    /// in `large.rs` is not enough, because a get is admitted before its object's size is known.
     pub(crate) fn has_room_beside(&self, open_bytes: usize) -> bool {
         open_bytes < 2 * self.large.max_bytes
     }

@@ -28,12 +28,12 @@ pub struct About {
     pub founders: BTreeMap<NodeId, SocketAddr>,
     pub lengths: Lengths,
     pub pace: Pace,
-    /// The limit on bytes queued for sending: `QUEUE_BYTES`, or less on a small machine. The limits
-    /// on requests in flight follow it.
+    /// The limit on bytes queued for sending: `QUEUE_BYTES`, or less on a small machine. The byte
+    /// limits on requests in flight are derived from this value.
     pub queue_bytes: usize,
 }
 
-/// A core that has handled its first input.
+/// A protocol core that has handled `Input::Start`.
 pub struct Started<S> {
     pub node: Node<S>,
     pub(super) kind: Start,
@@ -57,13 +57,13 @@ impl<S: Store> Started<S> {
 /// What a server does first.
 #[derive(Clone, Copy, Debug)]
 pub enum FirstStep {
-    /// The node asks its neighbours whether its disk is an old backup, as every real node does. It
-    /// takes this incarnation if so. The session id is the highest that a client may have used.
+    /// The node asks its neighbours whether its disk is an old backup, as every real node does. The
+    /// fields: the new incarnation for that case, and the highest session id that may be in use.
     CheckDisk(Incarnation, ClientId),
     /// The node serves at once. Tests use this to show what the check prevents.
     Serve,
-    /// The node waits for the steps of a trace. A replay delivers the members' messages without the
-    /// stamps of their cluster, so the node demands none.
+    /// The node waits for the steps of a trace. Replayed messages carry no cluster id (*stamp*), so
+    /// the node accepts messages without one.
     Replay,
 }
 
@@ -71,10 +71,10 @@ pub enum FirstStep {
 pub struct Boot<S> {
     pub about: About,
     pub started: Started<S>,
-    /// No two processes may share the state of this generator.
+    /// Seed it differently in each process, or two processes would pick the same epochs and nonces.
     pub random: Xoshiro256PlusPlus,
     pub now: Now,
-    /// The secrets that seal all datagrams, and the seed that `Encryption::new` explains.
+    /// The secrets that encrypt and authenticate datagrams, and a secure seed that is never reused.
     pub secrets: Option<(Secrets, [u8; 32])>,
     /// The node's real socket. Without one, the node is at the address in `about`.
     pub socket: Option<Socket>,
@@ -89,8 +89,8 @@ pub struct Boot<S> {
 }
 
 impl<S> Boot<S> {
-    /// The start of a node that has nothing but its core: no secrets, no real socket and no past.
-    /// Replays and tests use it.
+    /// Returns a minimal `Boot` for replays and tests: no secrets, no real socket, and no state
+    /// from a previous process.
     pub fn bare(about: About, started: Started<S>, now: Now, first_step: FirstStep) -> Boot<S> {
         use rand_xoshiro::rand_core::SeedableRng as _;
         Boot {

@@ -1,4 +1,4 @@
-//! What a driver can ask a server, and tell it, apart from the steps of the event loop.
+//! The getters and setters that a driver uses on a server. The event loop's steps are in `mod.rs`.
 
 use super::Server;
 use super::status::Health;

@@ -22,13 +22,13 @@
 //! | `members/` | gossips, detects failures, and executes operators' commands |
 //! | `background/` | paces anti-entropy, refills, hints and scans |
 //! | `status/` | reports the node's health |
-//! | `closing.rs`, `rollback.rs` | shut the node down, and time its rollback counters |
-//! | `boot.rs`, `controls.rs` | what a driver gives a server, and asks it |
+//! | `closing.rs`, `rollback.rs` | shut the node down; decide when to increment rollback counters |
+//! | `boot.rs`, `controls.rs` | the arguments of a start; getters and setters for the driver |
 //! | `base/` | the state that all parts share |
 //!
 //! Each part keeps its own state, and its methods borrow `Base`. Only methods of [`Server`] pass an
-//! input to the core, because its effects can reach every part. A part that has an input for the
-//! core returns it.
+//! input to the core, because the core's effects can change every part. So a part never calls the
+//! core itself: it returns the input to the server.
 
 mod background;
 mod base;
@@ -112,8 +112,8 @@ pub struct Server<S: ?Sized = dyn Store> {
 }
 
 impl<S: Store> Server<S> {
-    /// Wraps a core that has been started, and takes its first step. Before that step, `locate` gives
-    /// the server the resolved addresses of host names.
+    /// Creates the server around a started core, and performs `boot.first_step`. Before that step,
+    /// it calls `locate`, which must give the server the resolved addresses of host names.
     pub fn start(mut boot: Boot<S>, locate: impl FnOnce(&mut Server<S>)) -> Server<S> {
         let (secrets, socket, first_step) = (boot.secrets.take(), boot.socket, boot.first_step);
         let effects = std::mem::take(&mut boot.started.effects);
@@ -373,8 +373,8 @@ impl Server {
         }
     }
 
-    /// If this node has stalled, warns its clients. It also stops counting any range as equal, because
-    /// it may have missed writes. `at` is the start of the new event-loop iteration.
+    /// If this node has stalled, warns its clients. The node may have missed writes, so it also
+    /// forgets which ranges were equal on other owners. `at` is the start of the new iteration.
     fn notice_stall(&mut self, at: Duration) {
         self.notices.note_delay(self.base.detector.deadline, at);
         if at > self.base.began + STALL && self.next_deadline().is_some_and(|due| at > due + STALL)

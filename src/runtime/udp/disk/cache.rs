@@ -20,7 +20,7 @@ const ENTRY_BYTES: usize = 96;
 /// The estimated number of entries in a full cache, assuming values of 100 bytes. The cache library
 /// uses it to size its record of recently evicted keys.
 const USUAL_ENTRIES: usize = 128 << 10;
-/// The cache's limit changes in steps of this many bytes, so that not every new key changes it.
+/// The cache's limit is rounded down to a multiple of this, so that it rarely changes.
 const LIMIT_STEP: u64 = 1 << 20;
 
 pub(super) struct Cache {
@@ -37,7 +37,7 @@ impl Weighter<Key, Box<[u8]>> for Bytes {
 }
 
 impl Cache {
-    /// Creates a cache that takes nothing until [`Cache::limit`] gives it room.
+    /// Creates a cache with capacity 0. It stores nothing until [`Cache::limit`] is called.
     pub(super) fn new() -> Cache {
         let objects =
             unsync::Cache::with(USUAL_ENTRIES, 0, Bytes, Default::default(), Default::default());

@@ -29,8 +29,8 @@ use std::sync::Arc;
 /// The first bytes of a journal file. They include the format's version number.
 pub const MAGIC: &[u8] = b"dynamo journal 2\n";
 
-/// The first bytes of a journal file of format 1. Its frames and its [`Header`] are as described
-/// here, but this core cannot decode the node's memory or re-execute the inputs.
+/// The first bytes of a journal file of the older format 1. This build can read the frames and the
+/// [`Header`] of such a file, but cannot decode the node's memory or re-execute the inputs.
 pub(crate) const MAGIC_OF_FORMAT_1: &[u8] = b"dynamo journal 1\n";
 
 /// The hash of the protocol core's source code in this build.

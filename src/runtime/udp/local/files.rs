@@ -25,8 +25,8 @@ pub(super) fn update(folder: &Path, living: Option<Plan>, plan: &Plan) -> Result
         None => {
             let interrupted = dynamo_text_files::toml_text::read::<Plan>(&applied).ok();
             refuse_foreign_files(folder, plan, interrupted.map_or(0, |earlier| earlier.nodes))?;
-            // Save the plan before the nodes' files. If this start is interrupted, the next one then
-            // knows that it may overwrite them.
+            // Save the plan before the nodes' files. If this start is interrupted, the saved plan
+            // tells the next start that it may overwrite those files.
             write(&folder.join(APPLIED), &toml::to_string(plan)?)?;
             Vec::new()
         }
@@ -58,8 +58,8 @@ pub(super) fn update(folder: &Path, living: Option<Plan>, plan: &Plan) -> Result
     Ok(files)
 }
 
-/// Fails if the folder of a new cluster already has a file with the name of a node's file. The
-/// files of the first `own` nodes come from an interrupted start.
+/// Fails if a new cluster would overwrite an existing file with a node's configuration. Skips the
+/// first `own` nodes, because an interrupted start has written their files.
 fn refuse_foreign_files(folder: &Path, plan: &Plan, own: u16) -> Result<()> {
     for config in plan.configs(folder)?.iter().skip(own.into()) {
         let file = folder.join(format!("{}.toml", config.name()));

@@ -256,7 +256,7 @@ impl LocalCluster {
             let Some(status) = caller.examine(address, Digests::Nothing, PING_TIMEOUT)? else {
                 return Ok(None);
             };
-            // A node serves while it fetches its data. A former member is stopped later.
+            // Skip a refilling node (it serves requests) and a former member (it is stopped later).
             let state = survey::state(&status);
             if !matches!(state, survey::READY | survey::NO_MEMBER | "refilling") {
                 unready.push((node, state));

@@ -1,5 +1,5 @@
-//! Background work, and its pace beside the requests of clients. A frame that asks for heavy work
-//! (*bulk work*) is deferred until [`crate::admission`] allows more of that work.
+//! Paces background work, so that it does not slow down client requests. A frame that asks for
+//! heavy work (*bulk work*) is deferred until [`crate::admission`] allows more of that work.
 //!
 //! | file | what it does |
 //! |---|---|

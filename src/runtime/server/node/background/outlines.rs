@@ -75,8 +75,8 @@ impl Outlines {
         !self.sends_whole && bytes > 0 && base.book.of(to).iter().all(pays)
     }
 
-    /// Returns the page that `outline` describes, if this node can rebuild it. Otherwise asks for the
-    /// whole page, or delays the outline.
+    /// Rebuilds the refill page that `outline` describes from this node's store. If that fails,
+    /// asks for the whole page, or waits if another member was already asked for the same page.
     pub(crate) fn page_of(
         &mut self,
         base: &mut Base,

@@ -23,8 +23,8 @@ const NEXT_TURN: Duration = Duration::from_micros(1);
 pub(crate) struct Scans {
     /// The number of times that the scan's timer has fired. Each time starts one batch.
     pub(crate) batches: u64,
-    /// The scan work that recent writes have added, in bytes (see `weight`). Extra batches make up
-    /// for it.
+    /// The scan work that recent writes have added, in bytes (see `weight`). The scan runs extra
+    /// batches to pay off this debt.
     debt: usize,
 }
 

@@ -1,5 +1,5 @@
-//! Receives from the driver the addresses that the server cannot find without I/O: the resolved host
-//! names of other nodes.
+//! Records the IP addresses of other nodes' host names. The driver resolves these names, because
+//! the server does no I/O.
 
 use super::Base;
 use dynamo_protocol::ids::NodeId;

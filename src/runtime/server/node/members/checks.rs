@@ -9,8 +9,8 @@ use dynamo_transport::name_of;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-/// Checks `command`, and returns it in a list of the commands for the core. The error says why `node`
-/// refuses it.
+/// Checks `command`, and returns it as a list of one command for the core. The error says why
+/// `node` refuses the command.
 pub(crate) fn checked(node: &Node, command: Command) -> Result<Vec<Command>, String> {
     check(node, &command)?;
     Ok(vec![command])

@@ -35,7 +35,7 @@ impl Answers {
 
 impl Server {
     /// Executes an operator's command, or repeats the earlier answer if `nonce` is known. The
-    /// answer is sent after the commit.
+    /// answer is sent after the store's next commit.
     pub(crate) fn command(&mut self, address: SocketAddr, nonce: u64, command: Command) {
         let result = self.answers.to(nonce).unwrap_or_else(|| {
             let result = self.obey(command);

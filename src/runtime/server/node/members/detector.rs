@@ -126,9 +126,9 @@ impl Server {
         }
     }
 
-    /// Tells the core which members do not answer pings or are shutting down. Call this after each
-    /// frame. The core stops suspecting a member after a while, or at a message from it. It may also
-    /// drop an answer that the detector has counted.
+    /// Makes the core's suspects match the detector and the members that are shutting down. Call
+    /// this after each frame, because the two drift apart: the core ends a suspicion on a timer or
+    /// a message, and it may ignore an answer that the detector has counted as a heartbeat.
     pub(crate) fn renew_suspicions(&mut self) {
         let is_any_stopping = self.closing.stopping(self.base.now.at).next().is_some();
         if self.base.detector.reported.is_empty() && !is_any_stopping {

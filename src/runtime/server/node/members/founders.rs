@@ -51,8 +51,8 @@ pub(crate) struct Founders {
     has_heard_founder: bool,
     /// Whether this node has logged that it has no data, and that no member can confirm its layout.
     has_warned: bool,
-    /// Whether this process has started on a backup or on a repaired store. Such a node counts as
-    /// one with data, even if it stores no keys.
+    /// Whether this process has started on a backup or on a repaired store. Such a node is treated
+    /// as a node with data, even if it stores no keys.
     is_restored: bool,
 }
 
@@ -113,8 +113,8 @@ impl Founders {
         }
     }
 
-    /// Ends the present round, if it is due. Returns the command with which the node confirms its
-    /// own layout, if it now does so.
+    /// Ends the current round of waiting, if its time is up. If the node decides to confirm its own
+    /// layout, returns the command for that.
     pub(crate) fn end_round(&mut self, base: &mut Base) -> Option<Command> {
         if self.deadline(base).is_none_or(|due| base.began < due) {
             return None;

@@ -6,9 +6,9 @@
 //! never reach the cluster.
 //!
 //! A process is *ignored* if a member has answered its ping, but no member has sent it a message
-//! since its start. A process that has had messages can become ignored later, when its node is moved.
-//! So after a silence it gossips with each member that answers a ping, and gossip is always answered.
-//! It is ignored if [`MAX_PROBES`] of these *probes* in a row get no answer.
+//! since its start. A process can also become ignored later, when its node is moved. So if no
+//! message arrives for a while, the process sends gossip (a *probe*) to members that answer pings.
+//! Members always answer gossip, so [`MAX_PROBES`] unanswered probes in a row also mean *ignored*.
 //!
 //! An ignored process counts as cut off, and refuses all requests until a message arrives. A node in
 //! an ordinary partition gets no pong, so these rules do not concern it.
@@ -33,7 +33,7 @@ const PONGS_BEFORE_WARNING: u32 = 8;
 const MAX_PROBES: u32 = 8;
 const PROBE_EVERY: Duration = Duration::from_millis(250);
 
-/// The silence before the first probe is this many rounds of gossip, each of at least a second.
+/// Probing starts after this many gossip rounds without a message. A round counts as at least 1 s.
 const SILENT_ROUNDS: u32 = 2;
 
 /// What this process has received from other nodes since its start.
@@ -79,8 +79,8 @@ impl Reception {
         (was_never_answered || probes > MAX_PROBES) && base.node.is_member() && !base.is_replaying()
     }
 
-    /// Returns the members whose addresses in the layouts a client must not use, each with the
-    /// address to use instead. A member that ignores this node gets no address.
+    /// Returns the members that a client must not contact at their address in the layout, each with
+    /// the address to use instead. A member that ignores this node gets `NOWHERE`.
     pub(crate) fn addresses_for_clients(&self, base: &Base) -> Vec<(NodeId, SocketAddr)> {
         let mut moved = BTreeMap::from_iter(base.book.moved());
         for &member in &self.running {
@@ -112,8 +112,8 @@ impl Reception {
         (!base.node.is_verifying()).then_some(Input::Timer(Timer::Gossip(member)))
     }
 
-    /// Returns the input that gossips with `member`, which has just answered a ping, if no message has
-    /// arrived for a while.
+    /// If no message has arrived for a while, returns the input that makes the core gossip with
+    /// `member`. That member has just answered a ping.
     fn probe(&mut self, base: &Base, member: NodeId) -> Option<Input> {
         let is_due = self.next_probe.is_some_and(|due| due <= base.now.at);
         if !is_due || base.node.is_verifying() || base.is_replaying() {

@@ -6,8 +6,8 @@
 //! | `layouts.rs` | gossips, and follows a new layout |
 //! | `commands.rs`, `checks.rs`, `restate.rs` | execute, check and complete an operator's commands |
 //! | `founders.rs` | decides what a node does if no member confirms its layout |
-//! | `missed_layout.rs` | makes a restarted node take a later layout before it serves |
-//! | `ignored.rs` | finds out that the members drop all messages of this process |
+//! | `missed_layout.rs` | makes a restarted node adopt a newer layout before it serves requests |
+//! | `ignored.rs` | detects whether the members drop all messages of this process |
 
 mod checks;
 mod commands;

@@ -17,7 +17,7 @@ use dynamo_transport::{MAX_SESSION_LEAD_MS, last_session_of, session_started_ms}
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// The measurements of the clients' requests.
+/// Latencies and counts of client requests.
 #[derive(Debug, Default)]
 pub(crate) struct Served {
     /// Client requests whose answers are ready, but may be sent only after the commit. Each comes
@@ -134,7 +134,7 @@ impl Server {
         }
     }
 
-    /// Whether the core takes requests. If not, its own refusal names the cause.
+    /// Whether the core serves requests. If not, let the core refuse them, as it names the cause.
     fn takes_requests(&self) -> bool {
         self.base.node.is_member()
             && !self.base.node.is_unconfirmed()

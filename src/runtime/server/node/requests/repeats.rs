@@ -221,8 +221,7 @@ impl Repeats {
     }
 
     /// Buffers `frame` if it is a forwarded put or a ping for this node's alias, and the node is
-    /// still checking whether its disk is an old backup. The server handles it after
-    /// the check.
+    /// still checking whether its disk is an old backup. The server handles the frame afterwards.
     ///
     /// Peers already forward puts to a restarted node during that check, but the core ignores them.
     /// The forwarder's own retransmissions are not enough: they may also arrive too early, and a

@@ -51,7 +51,7 @@ impl Confirmations {
         self.ranges.clear();
     }
 
-    /// Counts the pairs of a neighbour and a range that are confirmed under the layouts `view`.
+    /// Counts the (neighbour, range) pairs that are known to be equal. 0 if `view` has changed.
     pub(crate) fn count(&self, view: View) -> usize {
         if self.view == view { self.ranges.len() } else { 0 }
     }

@@ -129,7 +129,7 @@ impl Examinations {
         self.go_on(base, Examination { address, nonce, census })
     }
 
-    /// Begins an iteration of the event loop, which may start new requests.
+    /// Resets the count of status requests that were started in this event-loop iteration.
     pub(crate) fn begin_iteration(&mut self) {
         self.begun = Examined::default();
     }

@@ -6,7 +6,7 @@
 //! | `health.rs` | decides whether the node is ready, and whether the cluster is healthy |
 //! | `examine.rs` | counts and hashes records, a few in each event-loop iteration |
 //! | `confirmations.rs` | records which ranges are equal on other owners |
-//! | `rivals.rs` | records the peers on the other side of a split |
+//! | `rivals.rs` | records the peers that use a different layout with the same version |
 
 mod confirmations;
 mod examine;
