@@ -163,7 +163,7 @@ impl<F: Files> Log<F> {
     /// that it has acknowledged.
     ///
     /// # Errors
-    /// The disk has failed.
+    /// The disk has failed, or has returned other bytes than at the start.
     pub fn patch(mut self) -> io::Result<bool> {
         let Some(patches) = self.all_patches() else { return Ok(false) };
         for patch in patches {

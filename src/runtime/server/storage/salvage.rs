@@ -64,9 +64,7 @@ impl Salvaged {
         // to this batch. Ignore the length in its header then, which may be damaged too.
         let is_alone = after.is_some_and(|after| claimed.number.wrapping_add(1) == after.number);
         let mut end = if is_alone { damaged.end } else { damaged.end.min(damaged.start + length) };
-        // A damaged header can claim any length, and the batch is read into memory whole. So a long
-        // batch is believed only as far as intact records confirm its length.
-        if !is_alone && end - damaged.start > PIECE_BYTES {
+        if !is_alone && !is_believed(file, &damaged, length, None) {
             end = end_of_last_record(file, damaged.start + HEAD_BYTES..end);
         }
         // The other fields of the header cannot be verified. So take the generation and the oldest
@@ -101,6 +99,10 @@ impl Salvaged {
         let range = range_of(&head)?;
         let difference = batch::checksum_of(&head) ^ file.checksum(range.clone());
         let bit = flipped_bit(difference, range.len())?;
+        // In a long range, some bit often explains the difference by chance.
+        if !is_believed(file, damaged, range.len(), Some(bit)) {
+            return None;
+        }
         Salvaged::with_bit_flipped(file.bytes(range), bit)
     }
 
@@ -117,23 +119,66 @@ impl Salvaged {
     }
 }
 
+/// Whether recovery believes that the batch at the start of `damaged` has the `length` that its
+/// header claims. `flipped` is a bit of the batch that seems to have flipped.
+///
+/// A damaged header can claim any length, and a batch is read into memory whole. So something else
+/// must confirm a great length: the end of the damage, a header that follows, or the entries' lengths.
+fn is_believed<F: Files>(
+    file: &mut Reader<'_, F>,
+    damaged: &Range<usize>,
+    length: usize,
+    flipped: Option<usize>,
+) -> bool {
+    if length.min(damaged.len()) <= PIECE_BYTES || length == damaged.len() {
+        return true;
+    }
+    let (mut at, end) = (damaged.start + HEAD_BYTES, damaged.start + length);
+    if end > damaged.end {
+        return false;
+    }
+    if file.head(end).is_some_and(|head| batch::length_of(&head).is_some()) {
+        return true;
+    }
+    let flipped = flipped.map(|bit| 8 * damaged.start + bit);
+    while let Some([_, content]) = first_entry(file, at..end, flipped) {
+        at = content.end;
+    }
+    at == end
+}
+
 /// Follows the lengths of the `entries` of a damaged batch, and returns the offset at which the last
 /// intact record ends. Returns the start of `entries` if no record is intact.
 fn end_of_last_record<F: Files>(file: &mut Reader<'_, F>, entries: Range<usize>) -> usize {
     let (mut at, mut end) = (entries.start, entries.start);
-    while at + ENTRY_BYTES <= entries.end {
-        let (name_bytes, content_bytes) = batch::lengths_of_entry(file.bytes(at..at + ENTRY_BYTES));
-        let name = at + ENTRY_BYTES..at + ENTRY_BYTES + name_bytes;
-        let content = name.end..name.end + content_bytes.unwrap_or(0);
+    while let Some([name, content]) = first_entry(file, at..entries.end, None) {
         at = content.end;
-        if name.is_empty() || at > entries.end {
-            break;
-        }
         if file.is_intact_record(name, content) {
             end = at;
         }
     }
     end
+}
+
+/// Returns the places of the name and the content of the first of the `entries`, or `None` if its
+/// lengths are impossible. The bit of the file with the index `flipped` is read as its opposite.
+fn first_entry<F: Files>(
+    file: &mut Reader<'_, F>,
+    entries: Range<usize>,
+    flipped: Option<usize>,
+) -> Option<[Range<usize>; 2]> {
+    let head = entries.start..entries.start + ENTRY_BYTES;
+    if head.end > entries.end {
+        return None;
+    }
+    let mut lengths = file.bytes(head.clone()).to_vec();
+    if let Some(bit) = flipped.filter(|bit| head.contains(&(bit / 8))) {
+        lengths[bit / 8 - head.start] ^= 1 << (bit % 8);
+    }
+    let (name_bytes, content_bytes) = batch::lengths_of_entry(&lengths);
+    let name = head.end..head.end + name_bytes;
+    let content = name.end..name.end + content_bytes.unwrap_or(0);
+    (name_bytes > 0 && content.end <= entries.end).then_some([name, content])
 }
 
 /// Returns the index of the single bit whose flip makes the stored and the computed checksum of a

@@ -2,6 +2,7 @@
 
 use super::{Disk, GENERATION, PAGE_BYTES, Records, all};
 use crate::storage::Log;
+use crate::storage::batch::{CHECKED_FROM, CHECKSUM_AT, HEAD_BYTES};
 use crate::storage::files::PIECE_BYTES;
 use crate::storage::reader::Reader;
 use crate::storage::survey::Survey;
@@ -190,6 +191,51 @@ fn a_long_batch_with_a_garbled_length_keeps_the_records_before_the_damage() {
     let patched = Log::open(disk, None).unwrap();
     assert!(!patched.has_gap);
     assert_eq!(all(&patched.log).unwrap(), found);
+}
+
+#[test]
+fn damage_at_the_end_of_a_long_batch_does_not_hide_the_next_damaged_batch() {
+    // The first damage hits the content of the batch's last record, and the second its lengths.
+    for from_end in [3, 20] {
+        let (disk, ends) = written_in_long_batches();
+        let mut files = disk.0.borrow_mut();
+        let bytes = &mut files.get_mut(&1).unwrap().written;
+        bytes[ends[0] - from_end] ^= 0xff;
+        bytes[ends[0] + 2000] ^= 1;
+        drop(files);
+        let opened = Log::open(disk, Some((GENERATION, 3))).unwrap();
+        let kept = opened.log.readable().count() as u64;
+        assert!((3 * LONG - 2..3 * LONG).contains(&kept), "{kept} records, {from_end}");
+    }
+}
+
+#[test]
+fn damage_in_a_long_last_batch_costs_only_the_record_that_is_named() {
+    // A flipped bit hits each byte of the last entry, including its lengths.
+    let flips = (1..=22).map(|from_end| (from_end, 1));
+    for (from_end, mask) in flips.chain([(1, 0xff)]) {
+        let (disk, ends) = written_in_long_batches();
+        let mut files = disk.0.borrow_mut();
+        let bytes = &mut files.get_mut(&1).unwrap().written;
+        bytes[ends[2] - from_end] ^= mask;
+        bytes.resize(ends[2] + 100, 0);
+        drop(files);
+        let log = Log::open(disk, Some((GENERATION, 3))).unwrap().log;
+        let named = log.damaged_records().iter().flatten().count();
+        assert_eq!((log.readable().count() + named) as u64, 3 * LONG, "{from_end}");
+    }
+}
+
+#[test]
+fn a_checksum_that_fits_by_chance_does_not_confirm_a_garbled_length() {
+    recover_from(1, |bytes| {
+        let length = 6 * PAGE_BYTES;
+        bytes[100..8 * PAGE_BYTES].fill(0xa5);
+        bytes[4..8].copy_from_slice(&((length - HEAD_BYTES) as u32).to_le_bytes());
+        let checksum = crc32fast::hash(&bytes[CHECKED_FROM..length]);
+        bytes[CHECKSUM_AT..CHECKED_FROM].copy_from_slice(&checksum.to_le_bytes());
+        bytes[3 * PAGE_BYTES] ^= 1;
+    });
 }
 
 #[test]
