@@ -110,7 +110,7 @@ pub(crate) fn explore<S: Space>(
         left.retain(|property| !refuted.contains(property));
         let ahead = space.violated_ahead(&state, &left, &mut known);
         if left.len() < open.len() || left.iter().any(|property| ahead.has(*property)) {
-            // Actions cannot pass from one thread to another, so this walk is taken again.
+            // `S::Action` need not be `Send`, so this thread repeats the walk to get its actions.
             let mut walk = take(space, &open, seed);
             walk.refute(ahead);
             open = walk.open;

@@ -10,6 +10,7 @@ use stateright::actor::{Actor, ActorModel, Id, LossyNetwork, Network, Out};
 use stateright::{Checker as _, Expectation, Model, Property};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
+use std::num::NonZero;
 
 #[derive(Clone, Debug, Default)]
 struct Graph {
@@ -216,6 +217,24 @@ fn searches_without_a_graph_do_not_decide_eventually() {
     let walked = Search::model(&Graph::chain(5)).random_walks(100);
     let verdicts = ["gets marked", "unmarked", "marked", "true"].map(|name| verdict(&walked, name));
     assert_eq!(verdicts, [None, Some(false), Some(true), None]);
+}
+
+#[test]
+fn random_walks_find_the_same_runs_with_any_number_of_threads() {
+    // Each step ends the walk with a chance of one half, so many walks precede the first long one.
+    let edges = (0..8).map(|at| vec![Some(at + 1), Some(9)]).chain([vec![], vec![]]).collect();
+    let graph = Graph { initial: vec![0], edges, marked: [8].into(), ..Graph::default() };
+    let [one, several] = [1, 4].map(|threads| {
+        let limits = Limits { threads: NonZero::new(threads), ..Limits::default() };
+        Search::model(&graph).limits(limits).random_walks(20_000)
+    });
+    for report in [&one, &several] {
+        assert_eq!(verdict(report, "unmarked"), Some(false));
+        // The search ends with the walk that reaches the limit, although its batch has more.
+        assert!((20_000..20_012).contains(&report.progress.generated), "{:?}", report.progress);
+    }
+    assert_eq!(one.progress, several.progress);
+    assert_eq!(format!("{:?}", one.findings), format!("{:?}", several.findings));
 }
 
 #[test]
