@@ -1,7 +1,7 @@
 //! Builds the model for each search, and keeps it with its cache of computed node steps. The next
 //! search in the same placement of the keys then need not compute these steps again. The caches of
 //! all placements together would fill the memory, so they are dropped when the placement changes.
-//! Only an abstraction whose search is unfinished stays.
+//! Only the abstraction of the latest unfinished search stays.
 
 use super::shorten::states_of;
 use crate::check::planning::query::{GoalGroup, Task};
@@ -40,9 +40,8 @@ pub(crate) struct Caches {
     /// it evaluates (`GoalGroup`), and on the behaviour that it adds to the scenario, such as missed
     /// heartbeats (`Extras`).
     pub(crate) spaces: Vec<((GoalGroup, Extras), Space)>,
-    /// The abstractions whose search has used up its budget of states. The next attempt, with a
-    /// larger budget, reuses their cached steps, even if other placements are searched in between.
-    /// Each kind of search has at most one entry, together with the scenario of its placement.
+    /// The abstractions whose search has used up its budget of states, each with the scenario of
+    /// its placement. The next attempt, with a larger budget, reuses their cached steps.
     abstractions: Vec<((GoalGroup, Search), Scenario, Abstraction)>,
     /// The cached effects of gossip on nodes, which the coarse abstraction has computed for a
     /// layout change. They are valid in every placement of the keys, so they are never dropped.
@@ -65,6 +64,7 @@ impl Caches {
         if previous.scenario() == model.scenario() {
             return;
         }
+        self.abstractions.drain(..self.abstractions.len().saturating_sub(1));
         let cached_models = self.spaces.drain(..).map(|(_, space)| space.model);
         for old_model in cached_models.chain([previous]) {
             // Keep a cache of steps if the new model uses that same cache.

@@ -56,7 +56,14 @@ impl KnownGossip {
     }
 
     /// Gives a copy of this cache to `space`, so that its search can reuse the known gossip steps.
+    /// If an earlier attempt of that search has found other steps, `check_premises` will fail.
     pub fn lend_to(&self, space: &mut Abstraction) {
+        let differs = |(situation, found): (&u128, &Option<Arc<LoudPaths>>)| {
+            self.situations.get(situation).is_some_and(|known| known.is_some() && known != found)
+        };
+        if space.found_gossip().situations.iter().any(differs) {
+            space.met().has_other_gossip = true;
+        }
         space.known_gossip = self.clone();
     }
 
