@@ -2,6 +2,7 @@
 //! exhibit), or a reason why it has none. The bug's counterexample must not exceed the stated
 //! length. With the bug fixed, the property must hold.
 
+use dynamo_fixtures::sample::is_thorough;
 use dynamo_models::analyses::museum::{CATALOGUE, ENUMERATIONS, LEFT_OUT, show, try_cases};
 use dynamo_models::check::Outcome;
 use dynamo_models::cluster_model::State;
@@ -119,6 +120,9 @@ fn what_is_no_exhibit_is_refused() {
 #[test]
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn no_change_of_an_exhibit_is_for_nothing() {
+    // With only one of its two changes, the scenario E8 needs 9 GB. So only the thorough tests search
+    // it to the end. All other scenarios have fewer than 100,000 states.
+    let limits = Limits { states: (!is_thorough()).then_some(1_000_000), ..Limits::default() };
     let mut tried = 0;
     for exhibit in short() {
         let changed: Vec<(&str, &str)> = exhibit.broken.cluster.policy.unsafe_choices().collect();
@@ -127,7 +131,7 @@ fn no_change_of_an_exhibit_is_for_nothing() {
             let choices = Policy::DECISIONS.iter().find(|(name, _)| name == decision);
             let safe = choices.expect("a decision").1[0];
             assert!(less.broken.cluster.policy.choose(decision, safe));
-            let shown = show(&less, Limits::default(), &mut |_| true).expect("a cluster");
+            let shown = show(&less, limits, &mut |_| true).expect("a cluster");
             let told = format!("{} without {decision}: {:?}", exhibit.bug, shown.length());
             assert!(shown.length().is_none_or(|length| length > exhibit.within), "{told}");
             tried += 1;

@@ -320,9 +320,9 @@ fn run(program: &mut Command, mistake: usize) -> Option<String> {
             break status;
         }
         if start.elapsed() > TIME_LIMIT {
-            // A test would outlive the `cargo` that has started it.
+            // A test would outlive the `cargo` that has started it. Without `pkill` it does.
             let mut children = Command::new("pkill");
-            children.args(["-KILL", "-P", &child.id().to_string()]).status().expect("pkill runs");
+            children.args(["-KILL", "-P", &child.id().to_string()]).status().ok();
             child.kill().expect("it is a child");
         }
         std::thread::sleep(Duration::from_millis(20));
