@@ -180,3 +180,18 @@ fn no_advice_names_a_lower_bound_than_the_check_has_cleared() {
     assert!(code == 2 && output.contains("with up to 2 delays"), "{output}");
     assert!(output.contains("--delays 2") && !output.contains("--delays 1"), "{output}");
 }
+
+#[test]
+fn an_open_verdict_names_the_runs_that_were_searched() {
+    let text = "format = 1
+        cluster = { nodes = 3, n = 3, r = 2, w = 2, quorum = 'strict' }
+        client = [{ steps = ['put k', 'get k', 'put k', 'get k'] }]
+        faults.crashes = 1
+        expect.linearizable = '?'";
+    let path = file("weak-result.toml", text);
+    for (states, runs) in [(300, "of up to 2 actions"), (3000, "without a delay")] {
+        let output = out(&dynamo(&format!("check {} --max-states {states}", path.display())));
+        let verdict = format!("inconclusive: no violation in any run {runs} in which no node");
+        assert!(output.contains(&verdict), "{output}");
+    }
+}

@@ -27,6 +27,8 @@ pub struct Finding {
     pub(crate) expected: Option<Status>,
     pub(crate) method: Option<Method>,
     pub(crate) cleared: Vec<Cleared>,
+    /// For an inconclusive verdict, a clause on the searched runs, in case `cleared` has no result.
+    pub(crate) weak_result: Option<String>,
     /// The bound on delays up to which no run meets the goal in any placement of the keys, even if
     /// nodes miss heartbeats.
     pub(crate) heartbeats: Option<u8>,
@@ -87,6 +89,7 @@ impl Finding {
             expected: Some(if goal.wants_run() { Status::Reached } else { Status::Holds }),
             method: None,
             cleared: Vec::new(),
+            weak_result: None,
             heartbeats: None,
             covers_heartbeats: false,
             lemma: None,

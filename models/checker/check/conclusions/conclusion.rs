@@ -74,6 +74,8 @@ pub struct Conclusion {
     /// If the verdict is inconclusive, this clause says how much was searched, such as `no
     /// violation with up to 1 delay in 15 of 50 placements`.
     pub searched: Option<String>,
+    /// A weaker clause of that kind, such as `no violation in any run without a delay`.
+    weak_result: Option<String>,
     /// If the verdict on a property is inconclusive, this may name a theorem that proves the
     /// property for an abstract model of the protocol.
     pub theorem: Option<Theorem>,
@@ -168,10 +170,11 @@ impl Conclusion {
         let subject = self.start_of_answer();
         let meaning = &self.words;
 
-        // For an inconclusive verdict, say how much was searched. Without a partial result, say
-        // that nothing is known, unless a theorem applies.
+        // For an inconclusive verdict, say how much was searched. A theorem that applies says more
+        // than a weak result.
         let is_unknown = self.status == Status::Inconclusive && self.theorem.is_none();
-        let fallback = if is_unknown { Some("nothing is known") } else { None };
+        let fallback =
+            is_unknown.then(|| self.weak_result.as_deref().unwrap_or("nothing is known"));
         if let Some(extent) = self.searched.as_deref().or(fallback) {
             return if is_outcome {
                 format!("{subject}: {meaning} ({extent}).")
@@ -387,6 +390,7 @@ impl Report {
             gaps: Vec::new(),
             limit: None,
             searched: None,
+            weak_result: finding.weak_result.clone(),
             theorem: None,
             delays: scenario.search.delays,
             search_time: self.searches.iter().map(|search| search.elapsed).sum(),

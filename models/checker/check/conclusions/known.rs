@@ -1,16 +1,18 @@
 //! Describes what is known about a goal (a property, an outcome or an example) that has no verdict
-//! yet. An inconclusive check prints this in its report. The file has three parts:
+//! yet. An inconclusive check prints this in its report. The file has four parts:
 //!
 //! - `Theorem` says that a proof about the abstract model covers the goal.
 //! - `searched` says which runs were searched without success.
+//! - `Weak` is a smaller result, for a check that has not yet finished the runs with one delay.
 //! - `Known` is the status that a running check prints for each goal, also for a decided one.
 
 use crate::check::planning::goal::Goal;
-use crate::check::planning::query::Query;
+use crate::check::planning::query::{Query, Task};
+use crate::check::planning::record::Search;
 use crate::check::searching::variations::may_vary;
-use crate::check::{Cleared, Runs, Status, Verdict, with_delays};
-use crate::cluster_model::Explanation;
-use crate::cluster_model::numbers::grouped;
+use crate::check::{Cleared, Method, Runs, Status, Verdict, with_delays};
+use crate::cluster_model::numbers::{counted, grouped};
+use crate::cluster_model::{Class, Explanation};
 use crate::guarantees::proved::{CONVERGENCE, theorems_for};
 use crate::scenario::{Scenario, Sought};
 use crate::trace::{Trace, TraceFile};
@@ -95,11 +97,7 @@ impl Extent {
 /// 50 placements`. `placements` has one entry for each assignment of the keys to nodes. Returns
 /// `None` if no search with at least one delay has ended.
 pub(super) fn searched(goal: Goal, placements: &[Cleared]) -> Option<String> {
-    let absence = match goal {
-        Goal::Violation(_) | Goal::User { is_wanted: false, .. } => "no violation",
-        Goal::Outcome(Sought::Unlisted) => "no other outcome",
-        _ => "not found",
-    };
+    let absence = absence(goal);
     if placements.iter().all(Cleared::is_empty) {
         return None;
     }
@@ -119,6 +117,67 @@ pub(super) fn searched(goal: Goal, placements: &[Cleared]) -> Option<String> {
         text += &format!(", and {} in {count} more", extent.words());
     }
     Some(text)
+}
+
+/// Says that a search has found no run for `goal`, in words that a set of runs can follow.
+fn absence(goal: Goal) -> &'static str {
+    match goal {
+        Goal::Violation(_) | Goal::User { is_wanted: false, .. } => "no violation",
+        Goal::Outcome(Sought::Unlisted) => "no other outcome",
+        _ => "not found",
+    }
+}
+
+/// A set of runs that was searched in one placement, but that [`Cleared`] cannot express. In none of
+/// these runs does a node miss a heartbeat. The variants are ordered from the weakest result on.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Weak {
+    /// All runs of at most this many actions.
+    Depth(u32),
+    /// All runs without a delay.
+    NoDelay,
+    /// All runs.
+    All,
+}
+
+impl Query<'_> {
+    /// Says in one clause which runs were searched for `goal`, for the case that [`searched`] has
+    /// no result. Returns `None` if no set of runs is complete.
+    pub(crate) fn weak_result(&self, goal: Goal) -> Option<String> {
+        let results = Vec::from_iter(self.tasks_for(goal).map(|task| self.weak_in(task, goal)));
+        let best = results.iter().copied().max()??;
+        let runs = match best {
+            Weak::Depth(actions) => format!(" of up to {}", counted(actions as usize, "action")),
+            Weak::NoDelay => " without a delay".into(),
+            Weak::All => String::new(),
+        };
+        let mut text = format!("{} in any run{runs}", absence(goal));
+        if self.tasks_for(goal).any(|task| task.needs_heartbeats(goal)) {
+            text += " in which no node misses a heartbeat or checks its disk";
+        }
+        if results.len() > 1 {
+            let count = results.iter().filter(|result| **result == Some(best)).count();
+            text += &format!(", in {count} of {} placements", results.len());
+        }
+        Some(text)
+    }
+
+    fn weak_in(&self, task: &Task, goal: Goal) -> Option<Weak> {
+        if self.covering_search(task, goal).is_some_and(|method| method != Method::Bounded) {
+            return Some(Weak::All);
+        }
+        if task.bound(Search::Delays, goal).is_some() {
+            return Some(Weak::NoDelay);
+        }
+        // Only a complete search decides convergence. Only our breadth-first search visits the runs
+        // in the order of their length, and its deepest layer may be unfinished.
+        let is_breadth_first = self.chooses_freely() && self.actors.is_none();
+        if goal.class() == Class::Convergence || !goal.has_flag() || !is_breadth_first {
+            return None;
+        }
+        let depths = task.attempts(Search::Full, goal).map(|record| record.counts.progress.depth);
+        depths.max().filter(|depth| *depth > 1).map(|depth| Weak::Depth(depth - 1))
+    }
 }
 
 /// The status of one goal (a property, an outcome or an example) while the check is still running.

@@ -103,7 +103,7 @@ impl Query<'_> {
     /// Whether the schedule may choose any search. That requires that the reductions are on, that
     /// the check does not prefer the full model (`is_thorough`), and that our own engine searches
     /// in memory without checkpoints.
-    pub(super) fn chooses_freely(&self) -> bool {
+    pub(crate) fn chooses_freely(&self) -> bool {
         self.takes_shortcuts && !self.is_thorough() && matches!(self.storage, Storage::Memory(_))
     }
 

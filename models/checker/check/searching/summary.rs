@@ -115,6 +115,7 @@ impl Query<'_> {
             expected: goal.expected(self.scenario),
             method,
             cleared: if is_partial { self.cleared_in_each(deciding).collect() } else { Vec::new() },
+            weak_result: if method.is_none() { self.weak_result(goal) } else { None },
             deciding: self.deciding_searches(deciding),
             heartbeats: self.heartbeats(deciding),
             covers_heartbeats: goal.has_flag()
