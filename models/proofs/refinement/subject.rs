@@ -15,8 +15,8 @@ pub(super) struct Subject<'a> {
     pub(super) key: &'a Key,
     pub(super) horizons: Horizons,
     position: Position,
-    /// For each node that [`CoreStep::homes`] returns, the name of its copy and that record before
-    /// the step.
+    /// For each node that [`CoreStep::homes`] returns, the name of the record that holds its copy,
+    /// and the content of that record before the step.
     stored: Vec<(NodeId, RecordKey, Option<Record>)>,
     writes: &'a [(RecordKey, Option<Record>)],
 }
