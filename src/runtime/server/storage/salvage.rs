@@ -123,7 +123,7 @@ impl Salvaged {
 /// header claims. `flipped` is a bit of the batch that seems to have flipped.
 ///
 /// A damaged header can claim any length, and a batch is read into memory whole. So something else
-/// must confirm a great length: the end of the damage, a header that follows, or the entries' lengths.
+/// must confirm a great length: the end of the damage, a next header, or the entries' lengths.
 fn is_believed<F: Files>(
     file: &mut Reader<'_, F>,
     damaged: &Range<usize>,
@@ -137,7 +137,12 @@ fn is_believed<F: Files>(
     if end > damaged.end {
         return false;
     }
-    if file.head(end).is_some_and(|head| batch::length_of(&head).is_some()) {
+    // The next header may be damaged too, so either its magic or the store's id is enough.
+    let store = |head: Head| batch::commit_of(&head).life.store();
+    if let Some(next) = file.head(end)
+        && (batch::length_of(&next).is_some()
+            || file.head(damaged.start).map(store) == Some(store(next)))
+    {
         return true;
     }
     let flipped = flipped.map(|bit| 8 * damaged.start + bit);
@@ -178,7 +183,9 @@ fn first_entry<F: Files>(
     let (name_bytes, content_bytes) = batch::lengths_of_entry(&lengths);
     let name = head.end..head.end + name_bytes;
     let content = name.end..name.end + content_bytes.unwrap_or(0);
-    (name_bytes > 0 && content.end <= entries.end).then_some([name, content])
+    // No name is empty or has the greatest length. Zeros and erased flash look like such names.
+    let is_name = (1..usize::from(u16::MAX)).contains(&name_bytes);
+    (is_name && content.end <= entries.end).then_some([name, content])
 }
 
 /// Returns the index of the single bit whose flip makes the stored and the computed checksum of a

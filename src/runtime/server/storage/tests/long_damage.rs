@@ -2,7 +2,7 @@
 
 use super::{Disk, GENERATION, PAGE_BYTES, Records, all};
 use crate::storage::Log;
-use crate::storage::batch::{CHECKED_FROM, CHECKSUM_AT, HEAD_BYTES};
+use crate::storage::batch::{CHECKED_FROM, CHECKSUM_AT, ENTRY_BYTES, HEAD_BYTES};
 use crate::storage::files::PIECE_BYTES;
 use crate::storage::reader::Reader;
 use crate::storage::survey::Survey;
@@ -195,13 +195,14 @@ fn a_long_batch_with_a_garbled_length_keeps_the_records_before_the_damage() {
 
 #[test]
 fn damage_at_the_end_of_a_long_batch_does_not_hide_the_next_damaged_batch() {
-    // The first damage hits the content of the batch's last record, and the second its lengths.
-    for from_end in [3, 20] {
+    // The damage hits the content or the lengths of the batch's last record. In the next batch, a
+    // bit of a record or of the magic flips.
+    for (from_end, flipped) in [(3, 2000), (20, 2000), (20, 0)] {
         let (disk, ends) = written_in_long_batches();
         let mut files = disk.0.borrow_mut();
         let bytes = &mut files.get_mut(&1).unwrap().written;
         bytes[ends[0] - from_end] ^= 0xff;
-        bytes[ends[0] + 2000] ^= 1;
+        bytes[ends[0] + flipped] ^= 1;
         drop(files);
         let opened = Log::open(disk, Some((GENERATION, 3))).unwrap();
         let kept = opened.log.readable().count() as u64;
@@ -224,6 +225,21 @@ fn damage_in_a_long_last_batch_costs_only_the_record_that_is_named() {
         let named = log.damaged_records().iter().flatten().count();
         assert_eq!((log.readable().count() + named) as u64, 3 * LONG, "{from_end}");
     }
+}
+
+#[test]
+fn erased_flash_is_not_taken_for_entries() {
+    // Such bytes look like removals with the longest name. An intact record follows the first one.
+    let (disk, places) = written();
+    let mut files = disk.0.borrow_mut();
+    let bytes = &mut files.get_mut(&2).unwrap().written;
+    let first = places.iter().find(|place| place.0 == 2).unwrap().1.clone();
+    let erased = vec![0xff; ENTRY_BYTES + usize::from(u16::MAX)];
+    *bytes = [&bytes[first.clone()], &erased, &bytes[HEAD_BYTES..first.end]].concat();
+    bytes[5..8].fill(0x35);
+    drop(files);
+    assert!(Log::open(disk.clone(), Some((GENERATION, COMMITS))).unwrap().has_gap);
+    assert!(disk.0.borrow()[&2].longest_access <= PIECE_BYTES);
 }
 
 #[test]
