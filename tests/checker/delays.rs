@@ -195,3 +195,16 @@ fn an_open_verdict_names_the_runs_that_were_searched() {
         assert!(output.contains(&verdict), "{output}");
     }
 }
+
+#[test]
+fn an_open_verdict_says_that_its_runs_have_equal_clocks() {
+    let text = "format = 1
+        cluster = { nodes = 3, n = 3, r = 2, w = 2, quorum = 'strict', versioning = 'last-writer-wins', reap = 'on' }
+        client = [{ steps = ['put k@0', 'put k@1', 'get k@0', 'delete k@0'] }]
+        faults.crashes = 1
+        expect.regular = '?'";
+    let path = file("equal-clocks.toml", text);
+    let output = out(&dynamo(&format!("check {} --max-states 1500", path.display())));
+    assert!(output.contains("regular is inconclusive: no violation"), "{output}");
+    assert!(output.contains("These runs have equal clocks."), "{output}");
+}

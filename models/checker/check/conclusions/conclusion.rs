@@ -9,7 +9,7 @@
 //! from a `Report`.
 
 use super::known::{Theorem, searched};
-use crate::check::assumptions::smaller_question;
+use crate::check::assumptions::{assumes_equal_clocks, smaller_question};
 use crate::check::planning::goal::{Goal, mechanisms};
 use crate::check::{Finding, Outcome, Report, Status, Variation, with_delays};
 use crate::cluster_model::numbers::counted;
@@ -400,6 +400,10 @@ impl Report {
             conclusion.limit = Some(finding.limit.or(self.limit_in(space)).unwrap_or("a limit"));
             conclusion.remarks.extend(smaller_question(&finding.variations));
             conclusion.searched = searched(goal, &finding.cleared);
+            let has_result = conclusion.searched.is_some() || finding.weak_result.is_some();
+            if has_result && finding.variations.is_empty() && assumes_equal_clocks(scenario) {
+                conclusion.remarks.push("These runs have equal clocks.".into());
+            }
             conclusion.theorem = Theorem::of(scenario, goal, self.followed_steps);
         } else if status.has_no_run() {
             self.add_limits_to_conclusion(finding, &mut conclusion);

@@ -10,7 +10,7 @@ use crate::check::planning::goal::Goal;
 use crate::check::planning::query::{Query, Task};
 use crate::check::planning::record::Search;
 use crate::check::searching::variations::may_vary;
-use crate::check::{Cleared, Method, Runs, Status, Verdict, with_delays};
+use crate::check::{Cleared, Gap, Method, Runs, Status, Verdict, with_delays};
 use crate::cluster_model::numbers::{counted, grouped};
 use crate::cluster_model::{Class, Explanation};
 use crate::guarantees::proved::{CONVERGENCE, theorems_for};
@@ -154,6 +154,9 @@ impl Query<'_> {
         let mut text = format!("{} in any run{runs}", absence(goal));
         if self.tasks_for(goal).any(|task| task.needs_heartbeats(goal)) {
             text += " in which no node misses a heartbeat or checks its disk";
+        }
+        if Gap::Confirmation.applies(self.scenario) {
+            text += ", without a node's wait after a lost disk";
         }
         if results.len() > 1 {
             let count = results.iter().filter(|result| **result == Some(best)).count();
