@@ -225,7 +225,7 @@ fn obstacle(scenario: &Scenario) -> Option<&'static str> {
         Strategy::EqualPartitions { partitions } | Strategy::EvenZones { partitions }
             if partitions >= DEFAULT_PARTITIONS
     );
-    // Weights and partitions are no obstacle for a real cluster: its preference lists reflect them.
+    // A real cluster can be reduced with any weights and ring: its preference lists capture both.
     let has_own_ring = !scenario.placement.is_real();
     let parts = [
         (keys.len() > 1, "several keys"),

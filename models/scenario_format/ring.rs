@@ -170,8 +170,8 @@ impl Scenario {
         stem(self.keys()[0]).into()
     }
 
-    /// Whether the checker may place the key in `range`. With `[ring] lists`, only a range at the
-    /// start of a preference list is allowed: other ranges have owners that the real ring may lack.
+    /// Whether the checker may place the key in `range`. `[ring] lists` lie end to end, one range
+    /// per entry. Only each list's first range is allowed: the others mix the owners of two lists.
     pub fn allows_range(&self, ring: &Ring, range: u32) -> bool {
         let nodes = u32::from(self.cluster.nodes);
         self.placement.ring.lists.is_empty()

@@ -47,7 +47,7 @@ fn cost(name_bytes: usize, is_object: bool) -> u64 {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Counted {
     pub bytes: u64,
-    /// The part of `bytes` that the records of tombstones take.
+    /// The part of `bytes` that the index of tombstones takes, without the objects themselves.
     pub(crate) tombstone_bytes: u64,
 }
 

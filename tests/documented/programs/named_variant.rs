@@ -45,7 +45,7 @@ impl Variant for Named {
     fn on_timeout(&self, (): &mut (), _: Retry, _: &mut Out<Self>) {}
 }
 
-/// The methods of `Out` that pass on shipped messages.
+/// The methods of `Out` that deliver, send or replace messages of the built-in protocol.
 fn messages(out: &mut Out<Named>, peer: Peer, same: SameLayout, any: AnyLayout, id: RequestId) {
     out.deliver(peer, same.clone());
     out.deliver(peer, any.clone());
